@@ -301,6 +301,7 @@ class Siege {
   /// A write with the follower's own origin is one that no member has answered.
   Repetition repetition() {
     Repetition part{CallId{input_.next() & 3U}, hlc(), records()};
+    part.sent_to = origin();
     for (crdt::Outgoing& record : part.records) {
       if (input_.flag()) record.meta.stamp.origin = follower_origin;
       if (record.meta.deleted && input_.next() == 0xff) record.meta.hash = crdt::clear_hash;

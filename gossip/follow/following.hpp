@@ -59,7 +59,7 @@ class Following : Component {
     CallTerms terms;
     Errand errand;
     SteadyMs began{}, sent_at{};
-    Hlc deadline = {};
+    Stamp deadline = {};  ///< The latest stamp that the member to which a write was sent may give it.
     Stamp write = {};
     /// A write is `lost` if its link ended before the answer. The member may still execute the write, so the
     /// call returns only at its deadline.
@@ -106,7 +106,7 @@ class Following : Component {
   void list_unanswered(Now now, const Call& call);
   void check_listed_times(Now now, Ms listed_offset);
   void repeat_next_part(Now now);
-  void send_part(Now now, std::vector<crdt::Outgoing> rows);
+  void send_part(Now now, Repetition part);
   [[nodiscard]] bool answers_part(const FollowerUpdate& update) const;
   void on_part_answered(Now now, const FollowerUpdate& answer);
   void interrupt_repetition(Now now, bool is_goodbye);

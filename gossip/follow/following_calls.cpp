@@ -79,7 +79,8 @@ void Following::send(Now now, Call& call) {
   if (call.errand.kind <= Errand::Kind::erase) {
     const Ms left =
         call.is_plain_write() ? call.began + timing::member_wait - now.steady : timing::member_wait;
-    message.time = call.deadline = Hlc::at(copies_.member_time(now) + left);
+    message.time = Hlc::at(copies_.member_time(now) + left);
+    call.deadline = {message.time, member_->hello->origin};
   } else {
     message.terms.timeout -= now.steady - call.began;
     if (call.errand.kind >= Errand::Kind::load && call.errand.kind <= Errand::Kind::reload)
@@ -103,7 +104,7 @@ void Following::interrupt_calls(Now now, bool is_goodbye) {
         call.deadline = {};
         continue;
       }
-      copies_.raise_floor(call.deadline);
+      copies_.raise_floor(call.deadline.hlc);
       patient_until_ = std::max(patient_until_, call.sent_at + timing::member_wait + sending_margin);
       if (call.is_listed()) list_unanswered(now, call);
       if (call.errand.kind == Errand::Kind::decide) ++stats_.atomic_calls_unanswered;

@@ -66,8 +66,7 @@ void Following::check_listed_times(Now now, Ms listed_offset) {
 /// The calls that were waiting go out right behind the last part.
 void Following::repeat_next_part(Now now) {
   review_calls(now);
-  if (std::vector<crdt::Outgoing> rows = listed_.take_part(part_bytes_); !rows.empty())
-    send_part(now, std::move(rows));
+  if (listed_.has_unsent()) send_part(now, listed_.take_part(part_bytes_));
   if (listed_.has_unsent()) return;
   state_ = State::attached;
   for (auto& [number, call] : calls_) {
@@ -76,22 +75,25 @@ void Following::repeat_next_part(Now now) {
   part_if_due(now);
 }
 
-void Following::send_part(Now now, std::vector<crdt::Outgoing> rows) {
+void Following::send_part(Now now, Repetition part) {
   const Hlc deadline = Hlc::at(copies_.member_time(now) + timing::member_wait);
   // A member of protocol 8 can give a write only a new stamp, which is safe only for an erase.
   const bool keeps_times = member_->hello->version >= protocol_version_of_repetitions;
-  const bool gets_new_stamps = !keeps_times || std::ranges::any_of(rows, [&](const crdt::Outgoing& row) {
-    return row.meta.deleted && row.meta.stamp.origin == store_.self();
-  });
+  const bool gets_new_stamps =
+      !keeps_times || std::ranges::any_of(part.records, [&](const crdt::Outgoing& row) {
+        return row.meta.deleted && row.meta.stamp.origin == store_.self();
+      });
   part_ = {now.steady, gets_new_stamps ? deadline : Hlc{}};
   told_at_ = now.steady;
   timers_.schedule_by(Timer::following, now.steady + timing::member_wait);
   if (keeps_times) {
-    outbox_.send(member_->link, Repetition{part_id, deadline, std::move(rows)});
+    part.id = part_id;
+    part.deadline = deadline;
+    outbox_.send(member_->link, std::move(part));
     return;
   }
   FollowerCall erases{.id = part_id, .errand = {.kind = Errand::Kind::erase}, .time = deadline};
-  for (const crdt::Outgoing& row : rows) erases.errand.hashes.push_back(row.meta.hash);
+  for (const crdt::Outgoing& row : part.records) erases.errand.hashes.push_back(row.meta.hash);
   outbox_.send(member_->link, std::move(erases));
 }
 

@@ -37,15 +37,31 @@ bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record) {
   return applied != crdt::Applied::refused;
 }
 
-bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, std::vector<crdt::Meta>& stored) {
+/// Returns whether `held` may be the record that the member `sent_to` made of an unanswered set, and lacks a
+/// value that the set can supply. If it is another caller's write, that ran while the set's call was waiting,
+/// so either of the two may win.
+bool RepeatedWrites::may_be_stub_of(Now now, const crdt::Meta& held, const crdt::Incoming& set,
+                                    Origin sent_to) {
+  return set.has_value && held.stamp.origin == sent_to && held.as_of == held.stamp.hlc &&
+         held.as_of <= set.meta.stamp.hlc && held.ttl_ms == set.meta.ttl_ms &&
+         store_.wanted(held.hash, now.wall) == held.version() &&
+         held.as_of > replica_.rules_for_follower().unsafe_up_to;
+}
+
+bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_to,
+                                      std::vector<crdt::Meta>& stored) {
   crdt::Meta& meta = set.meta;
   const Ms max_ttl = store_.options().max_ttl;
   if (!store_.clock().admit(meta.as_of, now.wall)) return false;
   if (meta.as_of.ms() + max_ttl <= store_.clock().now(now.wall)) return true;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
   if (held && held->meta.as_of >= meta.as_of) {
-    if (may_be_lacked(held->meta.stamp)) store_.forward(meta.hash);
-    return true;
+    if (held->block || !may_be_stub_of(now, held->meta, set, sent_to)) {
+      if (may_be_lacked(held->meta.stamp)) store_.forward(meta.hash);
+      return true;
+    }
+    // The value is not put back under the stub's stamp, since other nodes may hold another value under it.
+    meta.as_of = crdt::load_time_after(held->meta.as_of);
   }
   // The stamp need not be taken under the shard's lock, because watermarks are ticked by this same engine.
   meta.stamp = {store_.clock().tick(now.wall), store_.self()};

@@ -19,10 +19,14 @@ class RepeatedWrites : Component {
   /// if the record cannot be merged, as when its stamp is too far ahead of this node's clock.
   [[nodiscard]] bool merge_answered(Now now, const crdt::Incoming& record);
   /// Writes a set that no member has answered as this node's own record, backdated to `set.meta.as_of`. Adds
-  /// that record to `stored` if the store took the value. Returns false like merge_answered().
-  [[nodiscard]] bool write_unanswered(Now now, crdt::Incoming set, std::vector<crdt::Meta>& stored);
+  /// that record to `stored` if the store took the value. Returns false like merge_answered(). `sent_to` is
+  /// the member that may have executed the set.
+  [[nodiscard]] bool write_unanswered(Now now, crdt::Incoming set, Origin sent_to,
+                                      std::vector<crdt::Meta>& stored);
 
  private:
+  [[nodiscard]] bool may_be_stub_of(Now now, const crdt::Meta& held, const crdt::Incoming& set,
+                                    Origin sent_to);
   [[nodiscard]] bool may_store(Now now, const crdt::Incoming& set, const std::optional<crdt::Outgoing>& held,
                                Hlc forgotten_up_to);
   [[nodiscard]] bool may_be_lacked(const Stamp& write) const;

@@ -134,7 +134,7 @@ void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetitio
     const bool keeps_time =
         record.meta.stamp.origin != follower.origin
             ? repeated_.merge_answered(now, record)
-            : !record.meta.deleted && repeated_.write_unanswered(now, record, update.notices);
+            : !record.meta.deleted && repeated_.write_unanswered(now, record, part.sent_to, update.notices);
     if (keeps_time) continue;
     // An unanswered erase gets a new stamp, so that it also removes what was computed from the old value in
     // the meantime. A write whose time is unusable is erased, because its key's old value must go.

@@ -26,24 +26,24 @@ WriteList::Row* WriteList::find(crdt::KeyHash hash) {
 }
 
 void WriteList::add_answered(Now now, const crdt::Incoming& record) {
-  add(now, record, record.meta.stamp.hlc, {});
+  add(now, record, record.meta.stamp.hlc, Origin::none);
 }
 
-void WriteList::add_unanswered(Now now, crdt::Incoming record, Hlc deadline) {
+void WriteList::add_unanswered(Now now, crdt::Incoming record, const Stamp& deadline) {
   crdt::Meta& meta = record.meta;
   if (const Row* const before = find(meta.hash); before != nullptr && !is_answered(*before)) {
     // An erase must still get its new stamp, which also removes the values that were loaded meanwhile.
     if (before->meta.deleted) record = {.meta = before->meta};
-    meta.as_of = std::max(meta.as_of, crdt::load_time_after(std::max(before->meta.as_of, before->deadline)));
+    meta.as_of = std::max(meta.as_of, crdt::load_time_after(before->meta.stamp.hlc));
   }
-  meta.stamp = {meta.as_of, store_.self()};
-  add(now, record, {}, deadline);
+  meta.stamp = {std::max(meta.as_of, deadline.hlc), store_.self()};
+  add(now, record, {}, deadline.origin);
 }
 
-void WriteList::add(Now now, const crdt::Incoming& record, Hlc release_at, Hlc deadline) {
+void WriteList::add(Now now, const crdt::Incoming& record, Hlc release_at, Origin sent_to) {
   const std::size_t bytes =
       record.key.size() + record.value.size() + record.attributes.size() + listed_value_overhead;
-  Row row{record.meta, {}, release_at, deadline};
+  Row row{record.meta, {}, release_at, sent_to};
   if (record.has_value && record.value.size() <= limits::whole_value_bytes_max &&
       bytes <= store_.options().capacity_bytes)
     row.value = crdt::BlockRef{crdt::Block::make(record.key, record.value, false, record.attributes)};
@@ -107,13 +107,19 @@ void WriteList::note_lost(Now now, std::uint64_t writes) {
               "may go on serving the old values of those keys; repeat the invalidations");
 }
 
-std::vector<crdt::Outgoing> WriteList::take_part(std::size_t bytes) {
-  std::vector<crdt::Outgoing> part;
+Repetition WriteList::take_part(std::size_t bytes) {
+  Repetition part;
   for (auto each = rows_.upper_bound(sent_); each != rows_.end(); ++each) {
-    const std::size_t size = repeated_record_bytes + content_bytes(each->second.value);
-    if (part.size() == limits::records_per_frame_max || (size > bytes && !part.empty())) break;
+    const Row& row = each->second;
+    const std::size_t size = repeated_record_bytes + content_bytes(row.value);
+    if (part.records.size() == limits::records_per_frame_max || (size > bytes && !part.records.empty()))
+      break;
+    if (row.value && !is_answered(row) && row.sent_to != Origin::none) {
+      if (part.sent_to != Origin::none && part.sent_to != row.sent_to) break;
+      part.sent_to = row.sent_to;
+    }
     bytes -= std::min(size, bytes);
-    part.push_back({each->second.meta, each->second.value});
+    part.records.push_back({row.meta, row.value});
     sent_ = each->first;
   }
   return part;

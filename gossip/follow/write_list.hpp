@@ -7,7 +7,7 @@
 // part that is under way, and then the unsent rows.
 //
 // An *answered* row holds the record that a member made of the write. An *unanswered* row has this follower's
-// origin in its stamp, and the time of the call in place of a member's stamp.
+// origin and the call's deadline as its stamp, and is backdated to the time of the call.
 #pragma once
 
 #include <map>
@@ -23,9 +23,9 @@ class WriteList : Component {
 
   /// Lists a write that the present member has executed. A set keeps its value if that is small enough.
   void add_answered(Now now, const crdt::Incoming& record);
-  /// Lists a write that no member has answered. `record.meta.as_of` is its time. A member may still execute
-  /// the write up to `deadline`, which is zero if the write was never sent.
-  void add_unanswered(Now now, crdt::Incoming record, Hlc deadline);
+  /// Lists a write that no member has answered. `record.meta.as_of` is its time. `deadline` is the latest
+  /// stamp that the write can have got from the member to which it was sent, or zero if it was never sent.
+  void add_unanswered(Now now, crdt::Incoming record, const Stamp& deadline);
   /// Keeps a key's listed value from being stored again. Called when an atomic call has replaced that value.
   void drop_value(crdt::KeyHash hash);
   /// Drops all values. Called if the rows' times come from a clock that was ahead, since the values would
@@ -36,7 +36,7 @@ class WriteList : Component {
 
   [[nodiscard]] bool has_unsent() const { return !rows_.empty() && rows_.rbegin()->first > sent_; }
   /// Returns the next unsent rows, of at most `bytes` unless there is only one.
-  [[nodiscard]] std::vector<crdt::Outgoing> take_part(std::size_t bytes);
+  [[nodiscard]] Repetition take_part(std::size_t bytes);
   /// Called when the member has executed the last part taken. `records` are those that it made of the rows,
   /// and its neighbours have the whole part once they have its writes up to `stamp`.
   void on_part_answered(std::span<const crdt::Meta> records, Hlc stamp);
@@ -58,7 +58,7 @@ class WriteList : Component {
     crdt::Meta meta;
     crdt::BlockRef value;  // Null for an erase, and for a set whose value is not kept.
     Hlc release_at;        // Zero until the present member has answered the write or its repetition.
-    Hlc deadline;          // See add_unanswered().
+    Origin sent_to;        // The member that may have executed an unanswered write.
   };
   using Rows = std::map<std::uint64_t, Row>;
 
@@ -67,7 +67,7 @@ class WriteList : Component {
     return !release_at.is_zero() && release_at <= released_;
   }
   [[nodiscard]] Row* find(crdt::KeyHash hash);
-  void add(Now now, const crdt::Incoming& record, Hlc release_at, Hlc deadline);
+  void add(Now now, const crdt::Incoming& record, Hlc release_at, Origin sent_to);
   void remove(Rows::iterator row);
   void drop_value(Row& row);
   void make_room(Now now);

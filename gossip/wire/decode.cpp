@@ -309,7 +309,7 @@ ReceivedVersions decode_one(schema::Versions::Reader from, Reading& reading) {
 }
 
 ReceivedRepetition decode_one(schema::Repetition::Reader from, Reading& reading) {
-  ReceivedRepetition to{CallId{from.getId()}, Hlc{from.getDeadline()}};
+  ReceivedRepetition to{CallId{from.getId()}, Hlc{from.getDeadline()}, {}, Origin{from.getSentTo()}};
   to.records = decode_records(reading.inspect(from.getRecords()), reading.rules, reading.trailer).records;
   for (const crdt::Incoming& record : to.records)
     require(record.large_bytes == 0 && !record.is_held, "a repeated write whose value is elsewhere");

@@ -538,6 +538,7 @@ Frame encode_one(const Repetition& part) {
     auto to = root.initRepetition();
     to.setId(static_cast<std::uint64_t>(part.id));
     to.setDeadline(part.deadline.raw);
+    to.setSentTo(static_cast<std::uint64_t>(part.sent_to));
     fill(part.records, sizes, to.initRecords());
   });
 }

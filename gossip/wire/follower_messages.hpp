@@ -102,8 +102,11 @@ struct BasicRepetition {
   /// The latest stamp that the member may give an erase. Writes that keep their time have no deadline.
   crdt::Hlc deadline = {};
   /// A write that a member has answered is the record that this member made. Any other write has the
-  /// follower's origin, and the time of its call as its stamp. A set may lack its value.
+  /// follower's origin and the call's deadline as its stamp, and is backdated to the time of the call. A write
+  /// that was never sent has no deadline, and is not backdated. A set may lack its value.
   std::vector<Record> records = {};
+  /// The member that was sent the unanswered sets with a deadline and a value, and may have executed them.
+  crdt::Origin sent_to = crdt::Origin::none;
 };
 using Repetition = BasicRepetition<crdt::Outgoing>;
 using ReceivedRepetition = BasicRepetition<crdt::Incoming>;  ///< Keys and values point into the frame.

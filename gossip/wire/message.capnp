@@ -533,4 +533,5 @@ struct Repetition {
   id @0 :UInt64;
   deadline @1 :UInt64;
   records @2 :Records;  # Has no large values.
+  sentTo @3 :UInt64;
 }

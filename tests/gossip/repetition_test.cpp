@@ -245,6 +245,29 @@ TEST_CASE("repetition: the new member passes on a write that only it got from th
   CHECK(wires.get(fleet.third, "k") == "mine");
 }
 
+TEST_CASE("repetition: an unanswered set supplies the value to the stub of its own execution", "[follow]") {
+  Repeating fleet;
+  Wires& wires = fleet.wires;
+  wires.stall(fleet.first, fleet.follower);
+  for (const char* key : {"own", "other member", "other ttl", "late"}) fleet.set(key, "mine");
+  wires.run(5ms);
+  for (const Wires::Node* other : {&fleet.second, &fleet.third}) wires.cut(fleet.follower, *other);
+  wires.set(fleet.third, "other member", "theirs");
+  wires.set(fleet.first, "other ttl", "theirs", 60s);
+  wires.run(1100ms);  // The calls reach their deadline.
+  wires.set(fleet.first, "late", "theirs");
+  wires.run(100ms);
+  for (const Wires::Node* member : {&fleet.second, &fleet.third}) {
+    crdt::ScanPoint at{};  // Turns all values into stubs.
+    REQUIRE(member->store->drop_unconfirmed(Hlc::end_of(wires.wall(*member)), {}, at, SIZE_MAX));
+  }
+  wires.heal();
+  fleet.crash();
+  fleet.await_release();
+  CHECK(fleet.value_of("own") == "mine");
+  for (const char* key : {"other member", "other ttl", "late"}) CHECK(fleet.value_of(key) == "-");
+}
+
 TEST_CASE("repetition: a write stays listed until the new member's neighbours have it", "[follow]") {
   Repeating fleet;
   Wires& wires = fleet.wires;

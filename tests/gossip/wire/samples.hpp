@@ -275,7 +275,7 @@ inline std::vector<Message> all() {
                      .wall = WallMs{Ms{987}},
                      .is_cut_off = true},
       Repetition{},
-      Repetition{CallId{7}, hlc(9), plain_records(2).records},
+      Repetition{CallId{7}, hlc(9), plain_records(2).records, Origin{5}},
       Fetch{},
       Fetch{{{crdt::KeyHash{1}, {hlc(1), origin(1)}}, {crdt::KeyHash{2}, {hlc(2), origin(2)}}}},
       Fetched{},
@@ -354,7 +354,7 @@ inline Message resend(const Received& received) {
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedHandover>) {
           return Handover{message.kind, message.band, message.marks, resend(message.records), message.held};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedRepetition>) {
-          return Repetition{message.id, message.deadline, resend(message.records)};
+          return Repetition{message.id, message.deadline, resend(message.records), message.sent_to};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideRequest>) {
           return DecideRequest{
               message.id,       message.operation,   message.confirms, resend(message.records),
