@@ -2,20 +2,10 @@
 
 #include <algorithm>
 
+#include "gossip/core/stamps.hpp"
 #include "gossip/wire/codec.hpp"
 
 namespace geolru::sim {
-namespace {
-
-bool is_below_a_gc_horizon(World& world, Hlc time) {
-  const auto covers = [&](const auto& row) { return time <= row.second; };
-  for (NodeId node = 0; node < world.size(); ++node) {
-    if (world.up(node) && std::ranges::any_of(world.store(node).gc_horizons(), covers)) return true;
-  }
-  return false;
-}
-
-}  // namespace
 
 void RepetitionChecker::wrote(NodeId node, const Write& write) {
   if (!writes_.errand() || !writes_.errand()->is_repetition) return;
@@ -60,6 +50,18 @@ void RepetitionChecker::delivering(NodeId to, NodeId from, const gossip::Receive
     released = std::max(released, update->released);
   } else if (std::get_if<gossip::ReceivedRepetition>(received) != nullptr) {
     note_gc_horizons(to);
+    note_resync(to);
+  }
+}
+
+/// During a resync, a member already heeds the GC horizons of its peer.
+void RepetitionChecker::note_resync(NodeId member) {
+  const gossip::Stamps& watermarks = world_.engine(member).watermarks();
+  for (NodeId peer = 0; peer < world_.size(); ++peer) {
+    if (peer == member || !world_.up(peer)) continue;
+    const gossip::Stamps horizons = world_.store(peer).gc_horizons();
+    if (gossip::unsafe_up_to(horizons, watermarks, world_.store(member).self()).is_zero()) continue;
+    resync_horizons_[member] = std::max(resync_horizons_[member], gossip::unsafe_up_to(horizons, {}));
   }
 }
 
@@ -115,16 +117,13 @@ void RepetitionChecker::check_repeated(NodeId member, const Call& call) {
   if (!held || held->meta.as_of.ms() < time) checker_.fail("Repeated", member, "it lacks the " + what);
   ++found_;
   if (held->meta.deleted || std::ranges::count(call.records, held->meta.version()) == 0) return;
-  // A member cannot tell the record of an unanswered execution from a later write, so it keeps that stub.
-  if (!call.answer && held->meta.as_of == held->meta.stamp.hlc) return;
   if (held->block) {
     ++values_found_;
     return;
   }
   const crdt::Explanation why = store.explain(call.write.key, world_.wall(member));
-  // During a resync, a member already heeds the GC horizons of its peer.
   const bool is_doubted =
-      why.absence == crdt::Absence::doubtful && is_below_a_gc_horizon(world_, held->meta.as_of);
+      why.absence == crdt::Absence::doubtful && held->meta.as_of <= resync_horizons_[member];
   if (why.state == crdt::Explanation::State::absent && !is_doubted && faults_.has_room(store.options()) &&
       !writes_.were_clocks_wrong())
     checker_.fail("Repeated", member, "it lacks the value of the " + what);

@@ -56,13 +56,15 @@ class RepetitionChecker final : public Watcher {
   void check_repeated(NodeId member, const Call& call);
   [[nodiscard]] WallMs earliest_time_of(const Call& call) const;
   void note_gc_horizons(NodeId member);
+  void note_resync(NodeId member);
 
   World& world_;
   const Checker& checker_;
   const FollowerWrites& writes_;
   const Faults faults_;
   std::map<NodeId, List> lists_;
-  Hlc gc_horizon_;  // The highest that any member has had when it took a repetition.
+  Hlc gc_horizon_;                         // The highest that any member has had when it took a repetition.
+  std::map<NodeId, Hlc> resync_horizons_;  // The same for the peers that a member had to resync with.
   std::uint64_t found_ = 0, values_found_ = 0;
 };
 
