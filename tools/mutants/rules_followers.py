@@ -35,6 +35,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "if (held && !is_revived && may_be", "if (held && is_revived && may_be"),
     ("repetition: no value is stored below a GC horizon", REPEATED,
      "set.meta.as_of > forgotten_up_to)", "set.meta.as_of > std::min(forgotten_up_to, Hlc{}))"),
+    ("repetition: a set supplies the value to its own stub", REPEATED,
+     "return set.has_value && held.stamp", "return !set.has_value && held.stamp"),
     ("repetition: a new stamp has a deadline", "gossip/follow/serving.cpp",
      "tick(now.wall) > part.deadline)", "tick(now.wall) < Hlc{})"),
     ("followers: large values take turns", "gossip/follow/postponed_answers.cpp",
