@@ -64,12 +64,14 @@ bool Dialer::has_failed(const std::string& address) const {
   return it != targets_.end() && it->second.failures != 0;
 }
 
-bool Dialer::has_silent_seed(const std::set<std::string_view>& known) const {
-  return dns_.has_unresolved_seed() || std::ranges::any_of(targets_, [&](const auto& row) {
-           const auto& [address, target] = row;
-           return !target.seed.empty() && target.origin == Origin::none && target.misled == 0 &&
-                  !known.contains(address);
-         });
+Dialer::Seeds Dialer::seeds(const std::set<std::string_view>& known) const {
+  Seeds seeds = dns_.has_unresolved_seed() ? Seeds::silent : Seeds::known;
+  for (const auto& [address, target] : targets_) {
+    if (target.seed.empty() || known.contains(address)) continue;
+    const bool has_answered = target.origin != Origin::none || target.misled != 0;
+    seeds = std::max(seeds, has_answered ? Seeds::shared : Seeds::silent);
+  }
+  return seeds;
 }
 
 Origin Dialer::expected_at(const std::string& address) const {

@@ -25,9 +25,13 @@ class Dialer {
   void learn(SteadyMs now, const std::string& address, Origin origin, bool waits);
   /// Returns true if the last dial of the address has failed, or its link has closed.
   [[nodiscard]] bool has_failed(const std::string& address) const;
-  /// Returns true if an unknown node may be behind the seeds: a seed has never resolved, or one of their
-  /// addresses has never answered and is not in `known`.
-  [[nodiscard]] bool has_silent_seed(const std::set<std::string_view>& known) const;
+  enum class Seeds : std::uint8_t {
+    known,   ///< Each of their addresses belongs to a known member.
+    shared,  ///< Another address has answered. It may be a load balancer's, which leads to further nodes.
+    silent,  ///< A seed has never resolved, or another address has never answered.
+  };
+  /// Returns whether an unknown node may be behind the seeds, given the addresses of the `known` members.
+  [[nodiscard]] Seeds seeds(const std::set<std::string_view>& known) const;
   [[nodiscard]] Origin expected_at(const std::string& address) const;
   /// Called when a member's record has expired. Its address is still dialled for an hour, so that the nodes
   /// reconnect after a long partition. At most limits::lost_addresses_max addresses are kept, the newest.

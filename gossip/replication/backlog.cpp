@@ -13,6 +13,8 @@ constexpr Ms acknowledgement_margin = timing::unreachable_after;
 /// Peers download a large value in chunks after they receive its record. If the value is evicted meanwhile,
 /// it stays in memory for between one and two times this duration.
 constexpr Ms large_value_hold{2'000};
+/// Nodes that start together behind a load balancer form separate groups at first, which merge within this time.
+constexpr Ms forming_time{10'000};
 
 }  // namespace
 
@@ -26,24 +28,37 @@ Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests
       sender_{sender},
       started_at_{now.steady},
       has_linked_{options_.seeds.empty()},
-      knows_cluster_{options_.seeds.empty()},
+      search_{options_.seeds.empty() ? std::nullopt : std::optional{Search{now.steady, {}}}},
       streamed_(store_.shard_count()),
       checkpoint_(store_.shard_count()) {}
 
 // -- Stubs -------------------------------------------------------------------------------------------
 
 /// A node that starts behind a partition has heard of none of the members on the other side, although they
-/// hold values. Its only sign of them is that their addresses among the seeds do not answer.
+/// hold values. Its only sign of them is that their addresses among the seeds do not answer. The same holds
+/// for a node that has lost its last link, since new members may start meanwhile.
 void Backlog::note_strangers(Now now) {
-  has_linked_ = has_linked_ || !links_.established().empty();
-  if (knows_cluster_) return;
+  const bool is_linked = !links_.established().empty();
+  has_linked_ = has_linked_ || is_linked;
+  if (std::exchange(is_linked_, is_linked) && !is_linked && !options_.seeds.empty()) {
+    const Hlc since = Hlc::at(store_.clock().now(now.wall) - acknowledgement_margin);
+    search_ = {now.steady, search_ ? search_->acknowledged : since};
+  }
+  if (!search_) return;
   std::set<std::string_view> addresses;
-  for (const auto& [origin, member] : membership_.all()) addresses.insert(member.address);
+  Ms cluster_age = now.steady - started_at_;
+  for (const auto& [origin, member] : membership_.all()) {
+    addresses.insert(member.address);
+    cluster_age = std::max(cluster_age, now.wall - member.began);
+  }
   // A peer's own record arrives with its list of members.
   const bool has_list = links_.any_established(
       [&](const Link& link) { return membership_.find(link.peer().origin) != nullptr; });
-  knows_cluster_ = (has_list && !dialer_.has_silent_seed(addresses)) ||
-                   now.steady - started_at_ >= timing::member_lifetime;
+  const Dialer::Seeds seeds = dialer_.seeds(addresses);
+  const bool may_hide_nodes =
+      seeds == Dialer::Seeds::silent || (seeds == Dialer::Seeds::shared && cluster_age < forming_time);
+  if ((has_list && !may_hide_nodes) || now.steady - search_->began >= timing::member_lifetime)
+    search_.reset();
 }
 
 void Backlog::note_members() {
@@ -116,8 +131,8 @@ void Backlog::forget_ended(Now now) {
 
 /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
 std::optional<Hlc> Backlog::acknowledged_by_absent() const {
-  if (!knows_cluster_) return Hlc{};
   std::optional<Hlc> least;
+  if (search_) least = search_->acknowledged;
   const auto include = [&](const Awaited& each) {
     const Hlc safe = Hlc::at(each.acknowledged.ms() - acknowledgement_margin);
     if (!each.is_linked) least = std::min(least.value_or(safe), safe);

@@ -44,6 +44,12 @@ class Backlog : Component {
     bool is_member = false;  // The neighbour, or a node of the region, has a membership record.
   };
 
+  /// A time in which members may run that this node has not heard of.
+  struct Search {
+    SteadyMs began;
+    Hlc acknowledged;  // They are assumed to have all writes up to this stamp.
+  };
+
   void note_strangers(Now now);
   void note_members();
   void note_links();
@@ -58,7 +64,9 @@ class Backlog : Component {
   const Sender& sender_;
 
   SteadyMs started_at_;
-  bool has_linked_, knows_cluster_;  // Both are true from the start if there are no seeds.
+  bool has_linked_;  // True from the start if there are no seeds.
+  bool is_linked_ = false;
+  std::optional<Search> search_;
   std::map<Origin, Awaited> neighbours_;
   std::map<std::string, Awaited> regions_;
   std::shared_ptr<const Stamps> acknowledged_;  // The argument of the last Store::keep_unacknowledged().

@@ -129,6 +129,45 @@ TEST_CASE_METHOD(Cluster, "backlog: nodes that start behind a cut keep stubs for
   CHECK(reserve_of(second) == 0);
 }
 
+TEST_CASE_METHOD(Cluster, "backlog: groups that start behind a balancer keep stubs until they have met",
+                 "[backlog]") {
+  const Address balancer = "10.1.1.1:7400";
+  Setup of_small = small("a"), of_healthy = in_region("a");
+  of_small.engine.seeds = of_healthy.engine.seeds = {balancer};
+  Node& first = wires.add(of_small);
+  wires.balancers[balancer] = {&first};
+  Node& second = wires.add(of_small);
+  REQUIRE(wires.run_until([&] { return streams(first, second); }, 2s));
+  Node& healthy = wires.add(of_healthy);
+  wires.cut(healthy, first);
+  wires.cut(healthy, second);
+  write_values(healthy);
+  erase_many(second);
+  run(3s);
+  CHECK(reserve_of(second) != 0);
+  wires.heal();
+  run(30s);
+  CHECK(values_of(healthy) == 100);
+  CHECK(healthy.store->stats().stubs == 3'000);
+  CHECK(reserve_of(second) == 0);
+}
+
+TEST_CASE_METHOD(Cluster, "backlog: a node whose last peer has left keeps stubs for its successor",
+                 "[backlog]") {
+  Node& gone = wires.add(in_region("a"));
+  Node& tiny = wires.add(joining({&gone}, small("b")));
+  run(15s);
+  wires.act(gone, [](Engine& engine, Now now) { engine.leave(now); });
+  run(1s);
+  wires.cut(gone, tiny);
+  run(5s);
+  erase_many(tiny);
+  run(1min);
+  CHECK(reserve_of(tiny) != 0);
+  run(5min);
+  CHECK(reserve_of(tiny) == 0);
+}
+
 TEST_CASE_METHOD(Cluster, "backlog: a member that is gone does not tie up the reserve", "[backlog]") {
   Node& tiny = wires.add(small("a"));
   Node& other = wires.add(joining({&tiny}, in_region("a")));
