@@ -71,9 +71,21 @@ void Bystanders::use(std::uint64_t round) {
 
 void Bystanders::confirm(NodeId node, const std::string& key, const Stamp& set) {
   if (faults_.bystanders == 0) return;
-  callers_.confirm(node, set, [this, hash = world_.hash(key), set](bool is_confirmed) {
-    if (is_confirmed) watch(hash, set);
+  const bool is_healthy = is_heard_of(set.origin);
+  callers_.confirm(node, set, [this, hash = world_.hash(key), set, is_healthy](bool is_confirmed) {
+    if (is_confirmed && is_healthy) watch(hash, set);
+    if (is_confirmed && !is_healthy) ++unheard_of_;
   });
+}
+
+/// Returns whether another running member knows of this one. A member that is merely cut off is known.
+bool Bystanders::is_heard_of(Origin member) const {
+  const auto is_it = [&](const gossip::MemberView& view) { return view.origin == member && !view.self; };
+  for (NodeId node = 0; node < world_.size(); ++node) {
+    if (world_.up(node) && std::ranges::any_of(world_.engine(node).members(world_.now_at(node)), is_it))
+      return true;
+  }
+  return false;
 }
 
 void Bystanders::watch(KeyHash hash, const Stamp& stamp) {
@@ -83,10 +95,6 @@ void Bystanders::watch(KeyHash hash, const Stamp& stamp) {
   for (const KeyHash other : hashes_that_end(set)) {
     const auto key = history.find(other);
     if (key && (history.newest(*key, is_later) != nullptr || history.any_lost(*key, is_later))) return;
-  }
-  if (!joined_at_.contains(set.made_by) || set.made_at < joined_at_.at(set.made_by)) {
-    ++before_joining_;
-    return;
   }
   ++watched_;
   Watch& watch = watches_[hash] = {set};
@@ -158,8 +166,6 @@ Bystanders::View Bystanders::view_of(NodeId node) const {
 /// Looks in the very step of each event that may excuse a loss, so that the event excuses no later loss.
 void Bystanders::stepped(NodeId node) {
   if (faults_.bystanders == 0) return;
-  if (!joined_at_.contains(node) && world_.engine(node).members(world_.now_at(node)).size() > 1)
-    joined_at_[node] = world_.now();
   const View &before = views_[node], now = view_of(node);
   if (now.looked_at - before.looked_at >= bystanders_looked_at_every ||
       now.dropped_by_resync != before.dropped_by_resync ||
@@ -212,9 +218,10 @@ std::optional<Bystanders::Fate> Bystanders::reason_for_loss(NodeId node, const W
     // A GC horizon passes the set only after it, by the clock of the forgotten write.
     const Us since = set.made_at - followers_.clock_spread();
     if (reserve_full_at_ >= since) return resynced;
-    // The peers keep no stubs for the time before a member's start, which a fast clock puts in the future.
-    if (world_.wall(node) - world_.true_wall() > faults_.max_drift && followers_.were_clocks_wrong())
-      return wrong_clock;
+    // The peers keep no stubs for the time before a member's start, which a fast clock puts in the future. A
+    // slow clock holds the member's watermarks back, while new peers adopt its GC horizons.
+    const Ms error = std::chrono::abs(world_.wall(node) - world_.true_wall());
+    if (error > faults_.max_drift && followers_.were_clocks_wrong()) return wrong_clock;
   }
   if (watch.holders.at(node)) return snapshot_lost;
   return std::nullopt;
@@ -250,7 +257,6 @@ void Bystanders::crashing(NodeId node) {
 void Bystanders::started(NodeId node) {
   views_[node] = view_of(node);
   stubs_dropped_[node] = 0;
-  joined_at_.erase(node);
   end_if([&](Watch& watch) {
     if (!watch.holders.contains(node) || note_holder(node, watch)) return false;
     return lose_holder(node, watch, world_.was_restored(node) ? reason_for_loss(node, watch) : snapshot_lost);

@@ -1,8 +1,8 @@
 // demo/sim/bystanders.hpp – checks that faults and repairs destroy no data without need. Not thread-safe.
 //
-// A bystander is a key whose last write is a confirmed set of a member that had joined the cluster. It is
-// watched until it expires, is set again or is lost, and each loss needs an excuse with evidence about that key.
-// There are two ways to lose it:
+// A bystander is a key whose last write is a confirmed set of a member that another member had heard of. It
+// is watched until it expires, is set again or is lost, and each loss needs an excuse with evidence about that
+// key. There are two ways to lose it:
 //
 //   A newer record   Every newer record of the key, of its tag or of the clear must stand for a call that may
 //                    beat the set. This holds on nodes of any size.
@@ -52,8 +52,8 @@ class Bystanders final : public Watcher {
   void check_end();
 
   [[nodiscard]] std::uint64_t watched() const { return watched_; }
-  /// Returns how many confirmed sets made no bystander, because their member had never reached another one.
-  [[nodiscard]] std::uint64_t before_joining() const { return before_joining_; }
+  /// Returns how many confirmed sets made no bystander, because no other member had heard of theirs.
+  [[nodiscard]] std::uint64_t unheard_of() const { return unheard_of_; }
   /// Returns how many of the bystanders have had a holder.
   [[nodiscard]] std::uint64_t held() const { return held_; }
   [[nodiscard]] const std::array<std::uint64_t, fates>& counts() const { return counts_; }
@@ -78,6 +78,7 @@ class Bystanders final : public Watcher {
   void started(NodeId node) override;
   void lost_slot(NodeId node) override;
 
+  [[nodiscard]] bool is_heard_of(Origin member) const;
   void use(std::uint64_t round);
   void watch(KeyHash hash, const Stamp& stamp);
   [[nodiscard]] Fate fate_by(const Write& record, const Write& set) const;
@@ -104,9 +105,8 @@ class Bystanders final : public Watcher {
   std::map<KeyHash, Watch> watches_;
   std::map<NodeId, View> views_;
   std::map<NodeId, std::uint64_t> stubs_dropped_;  // As of the last note_forgetting().
-  std::map<NodeId, Us> joined_at_;  // When each member first knew another one, since its start.
   Us reserve_full_at_ = Us::min();  // The last time at which a member forgot stubs with a full reserve.
-  std::uint64_t watched_ = 0, held_ = 0, before_joining_ = 0;
+  std::uint64_t watched_ = 0, held_ = 0, unheard_of_ = 0;
   std::array<std::uint64_t, fates> counts_{};
 };
 

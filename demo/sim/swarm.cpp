@@ -96,7 +96,7 @@ Tally tally_of(Cluster& cluster) {
   tally.emplace_back("listed values found on the next member", cluster.repetitions().values_found());
   tally.emplace_back("writes lost from followers' lists", e.follower_writes_lost);
   tally.emplace_back("bystanders", cluster.bystanders().watched());
-  tally.emplace_back("confirmed sets of members that had not joined", cluster.bystanders().before_joining());
+  tally.emplace_back("confirmed sets of members that none had heard of", cluster.bystanders().unheard_of());
   tally.emplace_back("bystanders with a holder", cluster.bystanders().held());
   for (std::size_t i = 0; i < Bystanders::fates; ++i)
     tally.emplace_back(Bystanders::name(i), cluster.bystanders().counts()[i]);
