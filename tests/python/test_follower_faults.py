@@ -35,10 +35,11 @@ def test_the_failure_of_a_member_loses_none_of_its_followers_sets(region, fault)
         enough = len(written) + 200
         eventually(lambda: len(written) >= enough, "further writes")
 
-    writer = geolru.Cache(follow=True, seeds=list(region), codec="raw")
+    failing = next(iter(region))
+    writer = geolru.Cache(follow=True, seeds=list(region), listen=failing, codec="raw")
     with writer, contextlib.ExitStack() as stack:
         eventually(lambda: writer.wait(writer.set("probe", b""), neighbours=2, timeout=1), "the region")
-        failing = writer.health().member
+        eventually(lambda: writer.health().member == failing, "the preferred member")
         writing = in_thread(write)
         stack.callback(is_over.set)
         write_more()
