@@ -56,7 +56,7 @@ class Siege {
       hello.origins_hash = number();
       hello.follows = is_follower_ = hello.origin == follower_origin;
       wires_.say(*liar_, hello);
-      if (is_follower_) wires_.say(*liar_, FollowerCall{.errand = {.kind = Errand::Kind::attach}});
+      if (is_follower_) wires_.say(*liar_, FollowerCall{.errand = errand::Attach{}});
     }
     liar_->reads = input_.flag();
     const Frame frame = encode(is_follower_ ? follower_message() : message());
@@ -312,20 +312,31 @@ class Siege {
   Message follower_message() {
     const std::uint8_t choice = input_.next();
     if (choice >= 210) return repetition();
-    const auto kind = static_cast<Errand::Kind>(choice % 15);
-    if (kind > Errand::Kind::leave)
-      return FollowerUpdate{.now = hlc(), .watermarks = stamps(), .epoch = number()};
+    if (choice % 15 == 14) return FollowerUpdate{.now = hlc(), .watermarks = stamps(), .epoch = number()};
     const DecideRequest request = std::get<DecideRequest>(Message{decide_request()});
     const CallTerms terms{.timeout = Ms{number()}, .is_alone = input_.flag(), .confirms = request.confirms};
-    const Errand errand{
-        .kind = kind,
-        .hashes = {input_.flag() ? victim_.store->hash(request.operation.key) : wanted().hash},
-        .number = input_.next() & 3U,
-        .detail = static_cast<std::uint8_t>(input_.next() & 3),
-        .source = input_.flag() ? std::optional{hlc().ms()} : std::nullopt,
-        .wait = {
-            {hlc(), origin()}, static_cast<Wait::Goal>(input_.next() % 3), {number() & 1, number() & 1}}};
-    return FollowerCall{request.id, request.operation, terms, errand, hlc()};
+    const crdt::KeyHash hash = input_.flag() ? victim_.store->hash(request.operation.key) : wanted().hash;
+    const std::uint64_t small = input_.next() & 3U;
+    const auto detail = static_cast<std::uint8_t>(input_.next() & 3);
+    const auto source = input_.flag() ? std::optional{hlc().ms()} : std::nullopt;
+    const Wait wait{
+        {hlc(), origin()}, static_cast<Wait::Goal>(input_.next() % 3), {number() & 1, number() & 1}};
+    using enum errand::Load::Mode;
+    const std::array<Errand, 14> errands{errand::Decide{},
+                                         errand::Set{},
+                                         errand::Erase{{hash}},
+                                         errand::Read{true, KeyKind{small}},
+                                         errand::Read{false, KeyKind{small}, FetchPurpose{detail}},
+                                         errand::Load{shared},
+                                         errand::Load{alone},
+                                         errand::Load{again},
+                                         errand::Loaded{CallId{small}, LoadResult::Kind{detail}, source},
+                                         wait,
+                                         errand::Attach{},
+                                         errand::Noticed{small},
+                                         errand::Hits{{hash}},
+                                         errand::Leave{}};
+    return FollowerCall{request.id, request.operation, terms, errands.at(choice % 15), hlc(), hash};
   }
 
   void check_bounds() {

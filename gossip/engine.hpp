@@ -88,9 +88,11 @@ class Engine {
   /// The caller must offer a loaded value to the store first.
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Has the key's decider execute an atomic call. Returns the result if there is nothing to wait for.
-  /// Otherwise one Decision output follows. The store must be replicated. A follower also passes its writes
-  /// and loads to its member through this method, with `request.errand` giving the kind of call.
+  /// Otherwise one Decision output follows. The store must be replicated.
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
+  /// Has a follower's member run an errand, such as a set or a load. One Decision output follows, except for
+  /// errand::Loaded. A member ignores this call.
+  void delegate(Now now, const CallRequest& request, Errand errand);
   /// Waits until a write has reached the nodes that `wait` specifies. If the wait ends at once, returns
   /// whether all those nodes have the write. Otherwise returns nullopt, and one Confirmed output follows.
   [[nodiscard]] std::optional<bool> wait(Now now, CallId id, const Wait& wait);

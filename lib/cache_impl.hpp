@@ -140,7 +140,7 @@ struct GEOLRU_HIDDEN Cache::Impl {
   [[nodiscard]] crdt::BlockRef look_at_member(std::string_view key);
   /// Throws std::logic_error if this node is a follower.
   void require_member() const;
-  void write_async(const gossip::CallRequest& request, WriteCallback done);
+  void write_async(const gossip::CallRequest& request, const gossip::Errand& errand, WriteCallback done);
 
   void keep_up();
   /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies

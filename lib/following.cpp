@@ -14,8 +14,7 @@ gossip::CallRequest Cache::Impl::set_request(std::string_view key, std::string_v
   const auto [ttl, entry] = policy.for_set(options);
   return {.id = atomic_calls.next_id(),
           .operation = {.key = key, .value = value, .ttl = ttl, .entry = entry},
-          .terms = {.confirms = confirms_writes},
-          .errand = {.kind = gossip::Errand::Kind::set}};
+          .terms = {.confirms = confirms_writes}};
 }
 
 WriteToken Cache::Impl::set_at_member(std::span<const std::pair<std::string_view, std::string_view>> entries,
@@ -32,7 +31,7 @@ WriteToken Cache::Impl::set_at_member(std::span<const std::pair<std::string_view
       request.terms.confirms = confirms_writes && entries.size() == 1;
       request.terms.is_followed =
           entries.size() > 1 && sets.size() + 1 < sets_at_once && bytes < bytes_at_once;
-      if (!sets.emplace_back(atomic_calls, request).poll(sleeper)) sets.pop_back();
+      if (!sets.emplace_back(atomic_calls, request, gossip::errand::Set{}).poll(sleeper)) sets.pop_back();
     }
     for (Asking& each : sets) {
       sleeper.block_on([&] { return each.poll(sleeper); });
@@ -47,10 +46,10 @@ WriteToken Cache::Impl::erase_at_member(const std::vector<crdt::KeyHash>& hashes
   for (std::span<const crdt::KeyHash> rest = hashes; !rest.empty();) {
     const auto some = rest.first(std::min(rest.size(), crdt::limits::records_per_frame_max));
     rest = rest.subspan(some.size());
+    const gossip::CallRequest request{.id = atomic_calls.next_id(),
+                                      .terms = {.confirms = confirms_writes && rest.empty()}};
     token = token_of(
-        run_blocking<Asking>(atomic_calls, atomic_calls.erase_request({some.begin(), some.end()},
-                                                                      confirms_writes && rest.empty()))
-            .stamp);
+        run_blocking<Asking>(atomic_calls, request, gossip::errand::Erase{{some.begin(), some.end()}}).stamp);
   }
   return token;
 }
@@ -105,14 +104,15 @@ void Cache::Impl::require_member() const {
     throw std::logic_error{"geolru: a follower sees only the keys that it has read; call this on a member"};
 }
 
-void Cache::Impl::write_async(const gossip::CallRequest& request, WriteCallback done) {
+void Cache::Impl::write_async(const gossip::CallRequest& request, const gossip::Errand& errand,
+                              WriteCallback done) {
   if (peers.follows()) {
     auto finish = [then = std::move(done)](const gossip::Decision& decision) {
       deliver(then, token_of(decision.stamp));
     };
-    return run_async<Writing>(async.callbacks(), atomic_calls, std::move(finish), request);
+    return run_async<Writing>(async.callbacks(), atomic_calls, std::move(finish), request, errand);
   }
-  const crdt::Stamp write = atomic_calls.write_here(request);
+  const crdt::Stamp write = atomic_calls.write_here(request, errand);
   auto finish = [write, then = std::move(done)](bool) { deliver(then, token_of(write)); };
   confirms_writes
       ? run_async<Awaiting>(async.callbacks(), atomic_calls, std::move(finish), gossip::Wait{write})
@@ -123,15 +123,13 @@ void Cache::set_async(std::string_view key, std::string_view value, WriteCallbac
   check_key(key);
   check_value(value);
   impl().policy.check(options);
-  impl().write_async(impl().set_request(key, value, options), std::move(done));
+  impl().write_async(impl().set_request(key, value, options), gossip::errand::Set{}, std::move(done));
 }
 
 void Cache::erase_async(std::string_view key, WriteCallback done) {
   check_key(key);
-  gossip::CallRequest request =
-      impl().atomic_calls.erase_request({impl().store.hash(key)}, impl().confirms_writes);
-  request.operation.key = key;
-  impl().write_async(request, std::move(done));
+  impl().write_async({impl().atomic_calls.next_id(), {.key = key}, {.confirms = impl().confirms_writes}},
+                     gossip::errand::Erase{{impl().store.hash(key)}}, std::move(done));
 }
 
 }  // namespace geolru

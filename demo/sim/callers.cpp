@@ -27,13 +27,16 @@ void Callers::call(NodeId node, const crdt::Operation& operation, const gossip::
   call(node, {.id = id, .operation = operation, .terms = terms}, std::move(then));
 }
 
-void Callers::call(NodeId node, const gossip::CallRequest& request, Then then) {
+void Callers::call(NodeId node, const gossip::CallRequest& request, Then then, const gossip::Errand& errand) {
   gossip::CallRequest numbered = request;
   if (numbered.id == gossip::CallId{}) numbered.id = next_id();
   calls_[numbered.id] = std::move(then);
   open_[static_cast<std::uint64_t>(numbered.id)] = node;
   std::optional<gossip::Decision> decision;
-  world_.act(node, [&](gossip::Engine& engine, gossip::Now now) { decision = engine.decide(now, numbered); });
+  world_.act(node, [&](gossip::Engine& engine, gossip::Now now) {
+    if (!is<gossip::errand::Decide>(errand)) return engine.delegate(now, numbered, errand);
+    decision = engine.decide(now, numbered);
+  });
   if (decision) decided(node, *decision);
 }
 

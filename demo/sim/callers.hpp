@@ -32,7 +32,7 @@ class Callers final : public Watcher {
   /// Calls `then` in an event of its own, which may change the world. A zero `id` stands for a new one.
   void call(NodeId node, const crdt::Operation& operation, const gossip::CallTerms& terms, Then then,
             gossip::CallId id = {});
-  void call(NodeId node, const gossip::CallRequest& request, Then then);
+  void call(NodeId node, const gossip::CallRequest& request, Then then, const gossip::Errand& errand = {});
   [[nodiscard]] gossip::CallId next_id() { return gossip::CallId{++last_id_}; }
   [[nodiscard]] bool has_open_calls() const {
     return !calls_.empty() || !confirmations_.empty() || !fetches_.empty();

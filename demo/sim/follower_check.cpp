@@ -93,11 +93,9 @@ double messages_per_confirmed_write(const Fleet& fleet) {
   };
   const auto write = [&] {
     if (fleet.followers == 0) return callers.confirm(0, world.set(0, "key", faults.max_ttl), [](bool) {});
-    callers.call(follower(0),
-                 {.operation = {.key = "key", .ttl = faults.max_ttl},
-                  .terms = {.confirms = true},
-                  .errand = {.kind = gossip::Errand::Kind::set}},
-                 [](const gossip::Decision&) {});
+    callers.call(
+        follower(0), {.operation = {.key = "key", .ttl = faults.max_ttl}, .terms = {.confirms = true}},
+        [](const gossip::Decision&) {}, gossip::errand::Set{});
   };
   // The reads that make the holders take four messages, which are no part of the write.
   double messages = -messages_of(writes * 30ms, [] {});

@@ -3,7 +3,7 @@
 namespace geolru::sim {
 namespace {
 
-using Kind = gossip::Errand::Kind;
+namespace errand = gossip::errand;
 /// Only the first few of the shared keys have a tag and are erased, because an erase excuses a loss.
 constexpr unsigned shared_keys = Faults::shared_keys, erased_keys = 2, loaded_keys = 4;
 
@@ -102,25 +102,29 @@ const FollowerWrites::Call& FollowerUsers::write(NodeId node, const std::string&
   write.ttl = faults_.max_ttl;
   if (write.deleted) write.id = world_.next_write_id();
   request.id = callers_.next_id();
-  request.errand = write.deleted ? gossip::Errand{Kind::erase, {write.hash}} : gossip::Errand{Kind::set};
+  const auto errand = write.deleted ? gossip::Errand{errand::Erase{{write.hash}}} : errand::Set{};
   request.terms.confirms = random_.chance(500);
   const Call& made = writes_.begin(node, request.id, std::move(write));
-  call(node, request, [=, this, &made, confirms = request.terms.confirms](const gossip::Decision& decision) {
-    if (is_calm_ && !made.answer) checker_.fail("Kept", node, "no member has written " + key);
-    Hlc& known = processes_[node].known[key];
-    if (made.answer) known = std::max(known, decision.stamp.hlc);
-    if (is_calm_ && confirms) check_confirmed(node, key, decision.stamp, 0);
-    if (!key.empty()) fetch(node, key);
-    if (then) then(decision);
-  });
+  call(node, request, errand,
+       [=, this, &made, confirms = request.terms.confirms](const gossip::Decision& decision) {
+         if (is_calm_ && !made.answer) checker_.fail("Kept", node, "no member has written " + key);
+         Hlc& known = processes_[node].known[key];
+         if (made.answer) known = std::max(known, decision.stamp.hlc);
+         if (is_calm_ && confirms) check_confirmed(node, key, decision.stamp, 0);
+         if (!key.empty()) fetch(node, key);
+         if (then) then(decision);
+       });
   return made;
 }
 
-void FollowerUsers::call(NodeId node, const gossip::CallRequest& request, const Callers::Then& then) {
-  callers_.call(node, request,
-                [=, this, incarnation = world_.incarnations(node)](const gossip::Decision& decision) {
-                  if (world_.up(node) && world_.incarnations(node) == incarnation) then(decision);
-                });
+void FollowerUsers::call(NodeId node, const gossip::CallRequest& request, const gossip::Errand& errand,
+                         const Callers::Then& then) {
+  callers_.call(
+      node, request,
+      [=, this, incarnation = world_.incarnations(node)](const gossip::Decision& decision) {
+        if (world_.up(node) && world_.incarnations(node) == incarnation) then(decision);
+      },
+      errand);
 }
 
 void FollowerUsers::fetch(NodeId node, const std::string& key) {
@@ -136,29 +140,24 @@ void FollowerUsers::load(NodeId node, const std::string& key) {
   const gossip::CallId id = callers_.next_id();
   flights_.emplace(id, Flight{node, key, world_.store(node).begin_load(key, world_.wall(node)), INT64_MAX});
   const gossip::CallRequest claim{
-      .id = id,
-      .operation = {.key = key},
-      .terms = {.timeout = Ms{random_.pick({0, 5'000})}},
-      .errand = {.kind = random_.pick({Kind::load, Kind::load, Kind::load_alone})}};
-  call(node, claim, [=, this](const gossip::Decision& answer) {
-    if (answer.outcome != crdt::Outcome::granted) return static_cast<void>(flights_.erase(id));
-    const std::string value = std::to_string(flights_.at(id).row = rows_[key].version);
-    world_.events().after(Us{random_.pick({100, 5'000, 200'000})}, [=, this] {
-      if (flights_.erase(id) == 0 || !may_call(node)) return;
-      const gossip::CallRequest result{
-          .id = callers_.next_id(),
-          .operation = {.key = key,
-                        .action = crdt::Operation::Action::set,
-                        .value = value,
-                        .ttl = faults_.max_ttl},
-          .errand = {.kind = Kind::loaded,
-                     .number = static_cast<std::uint64_t>(id),
-                     .detail = static_cast<std::uint8_t>(gossip::LoadResult::Kind::value)}};
-      world_.act(node, [&](gossip::Engine& engine, gossip::Now now) {
-        static_cast<void>(engine.decide(now, result));
-      });
-    });
-  });
+      .id = id, .operation = {.key = key}, .terms = {.timeout = Ms{random_.pick({0, 5'000})}}};
+  using enum errand::Load::Mode;
+  call(node, claim, errand::Load{random_.pick({shared, shared, alone})},
+       [=, this](const gossip::Decision& answer) {
+         if (answer.outcome != crdt::Outcome::granted) return static_cast<void>(flights_.erase(id));
+         const std::string value = std::to_string(flights_.at(id).row = rows_[key].version);
+         world_.events().after(Us{random_.pick({100, 5'000, 200'000})}, [=, this] {
+           if (flights_.erase(id) == 0 || !may_call(node)) return;
+           const gossip::CallRequest result{.id = callers_.next_id(),
+                                            .operation = {.key = key,
+                                                          .action = crdt::Operation::Action::set,
+                                                          .value = value,
+                                                          .ttl = faults_.max_ttl}};
+           world_.act(node, [&](gossip::Engine& engine, gossip::Now now) {
+             engine.delegate(now, result, errand::Loaded{id, gossip::LoadResult::Kind::value});
+           });
+         });
+       });
 }
 
 void FollowerUsers::commit(NodeId node, const std::string& key) {
@@ -183,7 +182,7 @@ void FollowerUsers::increment(NodeId node) {
                                  .amount = 1,
                                  .ttl = faults_.max_ttl * 5 / 6,
                                  .keeps_expiry = true};
-  call(node, {.operation = plus_one, .terms = {.confirms = random_.chance(500)}},
+  call(node, {.operation = plus_one, .terms = {.confirms = random_.chance(500)}}, errand::Decide{},
        [=, this](const gossip::Decision& decision) {
          const std::int64_t sum = number_in(decision.entry);
          if (is_calm_ && !is_answer(decision)) checker_.fail("Kept", node, "an increment was not answered");
@@ -203,7 +202,7 @@ void FollowerUsers::crashing(NodeId node) {
 /// A follower forgets its stamps if they are far ahead of its new member's clock.
 void FollowerUsers::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
   const auto* call = std::get_if<gossip::FollowerCall>(received);
-  if (call != nullptr && call->errand.kind == Kind::attach) processes_[from].floor = call->time;
+  if (call != nullptr && is<errand::Attach>(call->errand)) processes_[from].floor = call->time;
   const auto* update = std::get_if<gossip::FollowerUpdate>(received);
   if (update != nullptr && std::exchange(processes_[to].floor, {}) > update->now &&
       writes_.were_clocks_wrong())

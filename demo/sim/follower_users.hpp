@@ -72,7 +72,8 @@ class FollowerUsers final : public Watcher {
   void commit(NodeId node, const std::string& key);
   void increment(NodeId node);
   /// Makes a call, and runs `then` unless the follower has stopped by then.
-  void call(NodeId node, const gossip::CallRequest& request, const Callers::Then& then);
+  void call(NodeId node, const gossip::CallRequest& request, const gossip::Errand& errand,
+            const Callers::Then& then);
 
   void check_served(NodeId node, const std::string& key, const crdt::BlockRef& entry, Us began, Hlc floor);
   void check_order(NodeId node, const std::string& key, const crdt::Block& entry, Us began) const;

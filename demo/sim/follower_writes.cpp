@@ -67,12 +67,11 @@ void FollowerWrites::decided(NodeId node, const gossip::Output& output) {
 }
 
 void FollowerWrites::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
-  using Kind = gossip::Errand::Kind;
   if (const auto* message = std::get_if<gossip::FollowerCall>(received)) {
     const auto call = calls_.find(message->id);
     // A member of protocol 8 gets a repetition as an erase of the listed keys.
-    const bool is_repetition = call == calls_.end() && message->errand.kind == Kind::erase;
-    if (call == calls_.end() && !is_repetition && message->errand.kind != Kind::loaded) return;
+    const bool is_repetition = call == calls_.end() && is<gossip::errand::Erase>(message->errand);
+    if (call == calls_.end() && !is_repetition && !is<gossip::errand::Loaded>(message->errand)) return;
     errand_ = {from, to, call == calls_.end() ? nullptr : &call->second, is_repetition};
     clock_before_ = world_.store(to).clock().last();
   } else if (std::get_if<gossip::ReceivedRepetition>(received) != nullptr) {
@@ -116,8 +115,8 @@ void FollowerWrites::note_sent(NodeId follower, const gossip::Received* sent) {
   } else if (const auto* message = std::get_if<gossip::FollowerCall>(sent)) {
     if (const auto call = calls_.find(message->id); call != calls_.end()) {
       call->second.stage = Call::Stage::listed;
-    } else if (message->errand.kind == gossip::Errand::Kind::erase) {
-      std::ranges::for_each(message->errand.hashes, repeat);
+    } else if (const auto* erase = std::get_if<gossip::errand::Erase>(&message->errand)) {
+      std::ranges::for_each(erase->hashes, repeat);
     }
   }
 }

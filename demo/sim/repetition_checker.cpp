@@ -35,7 +35,7 @@ void RepetitionChecker::decided(NodeId node, const gossip::Output& output) {
 
 void RepetitionChecker::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
   const auto* call = std::get_if<gossip::FollowerCall>(received);
-  if (call != nullptr && call->errand.kind == gossip::Errand::Kind::attach) {
+  if (call != nullptr && is<gossip::errand::Attach>(call->errand)) {
     List& list = lists_[from];
     for (auto& [hash, row] : list.rows) {
       if (!row.listed_until && row.call->stage >= Call::Stage::in_part) row.listed_until = list.link;

@@ -277,11 +277,10 @@ std::string Transcript::describe(const gossip::Received& received) const {
                                 : "asks who has acknowledged " + short_stamp(m->awaited);
   }
   if (const auto* m = std::get_if<gossip::FollowerCall>(&received)) {
-    constexpr std::array kinds{"decide", "set",    "erase", "look",   "fetch",   "load", "load alone",
-                               "reload", "loaded", "wait",  "attach", "noticed", "read", "leave"};
-    return "call " + std::to_string(static_cast<std::uint32_t>(m->id)) + ": " +
-           kinds.at(static_cast<std::size_t>(m->errand.kind)) + ' ' + std::string{m->operation.key} + ' ' +
-           std::string{m->operation.value.substr(0, 20)};
+    constexpr std::array kinds{"decide", "set",    "erase",   "read", "load", "loaded",
+                               "wait",   "attach", "noticed", "hits", "leave"};
+    return "call " + std::to_string(static_cast<std::uint32_t>(m->id)) + ": " + kinds.at(m->errand.index()) +
+           ' ' + std::string{m->operation.key} + ' ' + std::string{m->operation.value.substr(0, 20)};
   }
   if (const auto* m = std::get_if<gossip::ReceivedRepetition>(&received))
     return "repeats" + describe(m->records);

@@ -37,7 +37,7 @@ class OwnedOperation {
 /// is long enough for another node to take over from a silent decider first.
 inline constexpr Ms patience_for_takeover{4'000};
 
-/// An atomic call, for Engine::decide().
+/// An atomic call for Engine::decide(), or the common arguments of a follower's errand.
 struct CallRequest {
   /// Differs from that of every call and confirmation under way. After a conflict, the key is briefly
   /// reserved for a call with the same id.
@@ -46,7 +46,6 @@ struct CallRequest {
   CallTerms terms = {};
   /// The key's entry as the caller saw it. It is used if the store has since evicted the value.
   crdt::BlockRef copy = {};
-  Errand errand = {};  ///< Says what a follower asks of the member that serves it, such as a write or a load.
 };
 
 /// The result of Engine::wait().

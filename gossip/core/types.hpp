@@ -81,19 +81,20 @@ struct Disconnect {
 enum class Reach : std::uint8_t { automatic, region, everywhere };
 /// Identifies one caller's wait for a key. The caller chooses it.
 enum class FetchId : std::uint64_t {};
+enum class FetchPurpose : std::uint8_t {
+  fetch,       ///< The caller returns a miss if no peer has the value.
+  load,        ///< The caller runs a loader if no peer has the value.
+  rewrite,     ///< The caller writes a value that depends on the result.
+  background,  ///< No caller waits, so no FetchEnded is output.
+};
 /// One missed key, for Engine::fetch().
 struct FetchRequest {
   crdt::KeyHash hash{};
   FetchId id{};
   Reach reach = Reach::everywhere;
-  enum class Purpose : std::uint8_t {
-    fetch,       ///< The caller returns a miss if no peer has the value.
-    load,        ///< The caller runs a loader if no peer has the value.
-    rewrite,     ///< The caller writes a value that depends on the result.
-    background,  ///< No caller waits, so no FetchEnded is output.
-  } purpose = Purpose::fetch;
-  /// For loads: the time that loaders have recently taken, or nullopt if none has been timed.
-  std::optional<std::chrono::microseconds> load_time = std::nullopt;
+  using Purpose = FetchPurpose;
+  Purpose purpose = Purpose::fetch;
+  LoaderTime load_time = std::nullopt;
   bool is_for_call = false;  ///< An atomic call waits, so the FetchEnded stays within the engine.
   KeyKind kind = KeyKind::none;
   bool is_look = false;  ///< A follower's plain `get`: the member answers without waiting for other nodes.

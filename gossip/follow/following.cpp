@@ -54,7 +54,7 @@ void Following::attach(Now now, MemberSearch::Contact contact) {
   member_ = std::move(contact);
   state_ = State::attaching;
   attaching_since_ = heard_at_ = now.steady;
-  tell(now, {.kind = Errand::Kind::attach}, copies_.floor());
+  tell(now, errand::Attach{}, copies_.floor());
   timers_.now(Timer::following);
 }
 
@@ -79,7 +79,7 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
   const bool is_answer = call != by_id_.end() && (call->second->second.phase == Call::Phase::sent ||
                                                   call->second->second.phase == Call::Phase::confirming);
   copies_.on_update(now, update, is_answer ? std::optional{call->second->second.sent_at} : std::nullopt);
-  if (update.epoch != 0) tell(now, {.kind = Errand::Kind::noticed, .number = update.epoch});
+  if (update.epoch != 0) tell(now, errand::Noticed{update.epoch});
   if (is_answer) on_answer(now, call->second, update);
   if (answers_part(update)) on_part_answered(now, update);
   // A member that is cut off may yet crash with the writes, so they stay listed for as long as this node runs.
@@ -92,14 +92,14 @@ void Following::report_hits(Now now) {
   for (std::size_t first = 0; first < hits.size(); first += limits::records_per_frame_max) {
     const auto some =
         std::span{hits}.subspan(first, std::min(hits.size() - first, limits::records_per_frame_max));
-    tell(now, {.kind = Errand::Kind::read, .hashes = {some.begin(), some.end()}});
+    tell(now, errand::Hits{{some.begin(), some.end()}});
   }
 }
 
 void Following::part_if_due(Now now) {
   if (state_ != State::attached || (!next_member_ && !leave_by_)) return;
   state_ = State::parting;
-  tell(now, {.kind = Errand::Kind::leave});
+  tell(now, errand::Leave{});
 }
 
 void Following::lose_member(Now now, const std::string& reason, bool is_goodbye) {
@@ -151,8 +151,7 @@ void Following::wake(Now now) {
     } else {
       lose_member(now, "no answer in time", false);
     }
-    if (member_ && now.steady - told_at_ >= timing::remote_heartbeat_idle)
-      tell(now, {.kind = Errand::Kind::noticed});
+    if (member_ && now.steady - told_at_ >= timing::remote_heartbeat_idle) tell(now, errand::Noticed{});
     review_calls(now);
   }
   if (leave_by_) leave(now, {});

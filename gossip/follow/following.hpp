@@ -46,7 +46,7 @@ class Following : Component {
 
   /// Each request ends with one event in the outbox: FetchEnded for fetch(), Confirmed for a call that waits
   /// for an earlier write, and a Decision for any other call.
-  void call(Now now, const CallRequest& request);
+  void call(Now now, const CallRequest& request, Errand errand, crdt::KeyHash hash = {});
   void fetch(Now now, const FetchRequest& request);
 
  private:
@@ -58,6 +58,7 @@ class Following : Component {
     OwnedOperation operation;
     CallTerms terms;
     Errand errand;
+    crdt::KeyHash hash{};  ///< See FollowerCall::hash.
     SteadyMs began{}, sent_at{};
     Stamp deadline = {};  ///< The latest stamp that the member to which a write was sent may give it.
     Stamp write = {};
@@ -66,8 +67,10 @@ class Following : Component {
     enum class Phase : std::uint8_t { unsent, sent, confirming, lost } phase = Phase::unsent;
     bool has_shed_value = false;  ///< The call was a set, and became an erase because too much was pending.
 
-    [[nodiscard]] bool is_plain_write() const {
-      return errand.kind == Errand::Kind::set || errand.kind == Errand::Kind::erase;
+    [[nodiscard]] bool is_plain_write() const { return is<errand::Set, errand::Erase>(errand); }
+    [[nodiscard]] std::span<const crdt::KeyHash> written() const {
+      const auto* const erase = std::get_if<errand::Erase>(&errand);
+      return erase != nullptr ? std::span{erase->hashes} : std::span{&hash, 1};
     }
     [[nodiscard]] bool is_listed() const { return is_plain_write() || terms.is_update; }
   };
@@ -93,7 +96,7 @@ class Following : Component {
   void part_if_due(Now now);
   [[nodiscard]] SteadyMs overdue_at() const;
 
-  Table::iterator add(Now now, const CallRequest& request);
+  Table::iterator add(Call call);
   void send(Now now, Call& call);
   void interrupt_calls(Now now, bool is_goodbye);
   void review_calls(Now now);

@@ -34,57 +34,52 @@ Decision decide_on_nothing(const crdt::Operation& operation, const crdt::Meta& w
 void Following::fetch(Now now, const FetchRequest& request) {
   if (request.purpose == FetchRequest::Purpose::background) return;
   ++stats_.fetches;
-  const Errand errand{.kind = request.is_look ? Errand::Kind::look : Errand::Kind::fetch,
-                      .hashes = {request.hash},
-                      .number = static_cast<std::uint64_t>(request.kind),
-                      .detail = static_cast<std::uint8_t>(request.purpose),
-                      .load_time = request.load_time};
-  call(now, {.id = CallId{static_cast<std::uint64_t>(request.id) | fetch_bit},
-             .terms = {.reach = request.reach},
-             .errand = errand});
+  call(now,
+       {.id = CallId{static_cast<std::uint64_t>(request.id) | fetch_bit}, .terms = {.reach = request.reach}},
+       errand::Read{request.is_look, request.kind, request.purpose, request.load_time}, request.hash);
 }
 
-void Following::call(Now now, const CallRequest& request) {
+void Following::call(Now now, const CallRequest& request, Errand errand, crdt::KeyHash hash) {
   if (by_id_.contains(request.id)) return outbox_.add(Decision{.id = request.id});
-  const auto entry = add(now, request);
+  if (is<errand::Decide, errand::Set>(errand)) hash = store_.hash(request.operation.key);
+  const auto entry = add(
+      {request.id, OwnedOperation{request.operation}, request.terms, std::move(errand), hash, now.steady});
   // When a loader's result is sent, drops the key's old copy at once. The caller that ran the loader does not
   // wait for the member's answer, and could otherwise read the old copy again.
-  if (request.errand.kind == Errand::Kind::loaded &&
-      request.operation.action != crdt::Operation::Action::keep)
+  if (is<errand::Loaded>(entry->second.errand) && request.operation.action != crdt::Operation::Action::keep)
     store_.drop_copies(store_.hash(request.operation.key));
   // Fails a wait at once if no member is known to have executed the awaited write. Such a write has a stamp
   // with this node's own origin, which give_up() assigned.
-  if (request.errand.wait.write.origin == store_.self() || gone()) return give_up(now, entry);
+  const Wait* const wait = std::get_if<Wait>(&entry->second.errand);
+  if ((wait != nullptr && wait->write.origin == store_.self()) || gone()) return give_up(now, entry);
   if (state_ == State::attached) return send(now, entry->second);
   timers_.now(Timer::following);
 }
 
-Following::Table::iterator Following::add(Now now, const CallRequest& request) {
-  Call call{request.id, OwnedOperation{request.operation}, request.terms, request.errand, now.steady};
-  if (call.errand.kind <= Errand::Kind::set) call.errand.hashes = {store_.hash(request.operation.key)};
-  if (call_bytes_ > call_bytes_max && call.errand.kind != Errand::Kind::decide &&
-      !request.operation.value.empty()) {
-    call.has_shed_value = call.errand.kind == Errand::Kind::set;
-    if (call.has_shed_value) call.errand.kind = Errand::Kind::erase;
-    call.operation = OwnedOperation{{.key = request.operation.key}};
-    call.errand.detail = 0;
+Following::Table::iterator Following::add(Call call) {
+  if (const crdt::Operation operation = call.operation.view();
+      call_bytes_ > call_bytes_max && !is<errand::Decide>(call.errand) && !operation.value.empty()) {
+    call.has_shed_value = is<errand::Set>(call.errand);
+    if (call.has_shed_value) call.errand = errand::Erase{{call.hash}};
+    if (auto* const loaded = std::get_if<errand::Loaded>(&call.errand))
+      loaded->result = LoadResult::Kind::none;
+    call.operation = OwnedOperation{{.key = operation.key}};
   }
   const auto entry = calls_.emplace(++last_call_, std::move(call)).first;
   call_bytes_ += entry->second.operation.bytes();
-  return by_id_[request.id] = entry;
+  return by_id_[entry->second.id] = entry;
 }
 
 void Following::send(Now now, Call& call) {
-  FollowerCall message{call.id, call.operation.view(), call.terms, call.errand};
-  if (call.errand.kind <= Errand::Kind::erase) {
+  FollowerCall message{call.id, call.operation.view(), call.terms, call.errand, {}, call.hash};
+  if (may_write(call.errand)) {
     const Ms left =
         call.is_plain_write() ? call.began + timing::member_wait - now.steady : timing::member_wait;
     message.time = Hlc::at(copies_.member_time(now) + left);
     call.deadline = {message.time, member_->hello->origin};
   } else {
     message.terms.timeout -= now.steady - call.began;
-    if (call.errand.kind >= Errand::Kind::load && call.errand.kind <= Errand::Kind::reload)
-      message.time = copies_.floor_of(store_.hash(message.operation.key));
+    if (is<errand::Load>(call.errand)) message.time = copies_.floor_of(store_.hash(message.operation.key));
   }
   call.phase = Call::Phase::sent;
   call.sent_at = told_at_ = now.steady;
@@ -97,7 +92,7 @@ void Following::interrupt_calls(Now now, bool is_goodbye) {
   while (!confirming_.empty()) finish_first_confirming();
   for (auto& [number, call] : calls_) {
     if (call.phase == Call::Phase::sent) {
-      const bool may_have_written = !is_goodbye && call.errand.kind <= Errand::Kind::erase;
+      const bool may_have_written = !is_goodbye && may_write(call.errand);
       const bool is_repeated = !may_have_written || (call.terms.alone_if_unreachable && !call.terms.is_alone);
       call.phase = is_repeated ? Call::Phase::unsent : Call::Phase::lost;
       if (!may_have_written) {
@@ -107,7 +102,7 @@ void Following::interrupt_calls(Now now, bool is_goodbye) {
       copies_.raise_floor(call.deadline.hlc);
       patient_until_ = std::max(patient_until_, call.sent_at + timing::member_wait + sending_margin);
       if (call.is_listed()) list_unanswered(now, call);
-      if (call.errand.kind == Errand::Kind::decide) ++stats_.atomic_calls_unanswered;
+      if (is<errand::Decide>(call.errand)) ++stats_.atomic_calls_unanswered;
     }
   }
   review_calls(now);
@@ -133,8 +128,7 @@ void Following::review_calls(Now now) {
         (call.is_plain_write() ? call.began : std::max(call.began, call.sent_at)) + timing::member_wait;
     if (call.phase == Call::Phase::unsent) {
       if (call.is_plain_write()) due -= sending_margin;
-      if (call.terms.alone_if_unreachable || call.errand.kind == Errand::Kind::wait)
-        due = call.began + call.terms.timeout;
+      if (call.terms.alone_if_unreachable || is<Wait>(call.errand)) due = call.began + call.terms.timeout;
       if (!has_member()) due = std::min(due, patient_until_);
     }
     now.steady >= due ? give_up(now, entry) : timers_.schedule_by(Timer::following, due);
@@ -154,11 +148,11 @@ void Following::give_up(Now now, Table::iterator entry) {
                                  {{}, stamp, stamp.hlc, static_cast<std::uint32_t>(operation.ttl.count())});
     decision.was_alone = call.terms.is_alone;
   }
-  if (call.errand.kind == Errand::Kind::decide && !is_lost) ++stats_.atomic_calls_unanswered;
+  if (is<errand::Decide>(call.errand) && !is_lost) ++stats_.atomic_calls_unanswered;
   if (decision.outcome == Outcome::written && !is_lost) {
     if (call.is_listed()) list_unanswered(now, call);
     // Drops the local copies, so that later callers neither read an older value nor join an older load.
-    for (const crdt::KeyHash hash : call.errand.hashes)
+    for (const crdt::KeyHash hash : call.written())
       store_.drop_copies(crdt::is_tag_hash(hash) ? crdt::clear_hash : hash);
   }
   finish(entry, std::move(decision));
@@ -171,8 +165,7 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
     while (confirming_.front() != entry) finish_first_confirming();
     return finish_first_confirming();
   }
-  if (call.errand.kind <= Errand::Kind::erase && answer.outcome == Outcome::written)
-    list_answered(now, call, answer);
+  if (may_write(call.errand) && answer.outcome == Outcome::written) list_answered(now, call, answer);
   if (answer.is_confirming) {
     confirming_.push_back(entry);
     call.phase = Call::Phase::confirming;
@@ -183,7 +176,7 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
   const crdt::Incoming record = answer.record.value_or(crdt::Incoming{});
   // Discards the answer's value if take() finds that it may be outdated. An atomic call returns the value
   // regardless, because the node that executed the call has already acted on that value.
-  if (answer.record && !copies_.take(now, answer) && call.errand.kind != Errand::Kind::decide) {
+  if (answer.record && !copies_.take(now, answer) && !is<errand::Decide>(call.errand)) {
     if (answer.outcome == Outcome::kept) decision.outcome = Outcome::conflict;
   } else if (record.has_value) {
     const std::optional<crdt::Outgoing> copy = answer.has_row ? store_.peek(record.meta.hash) : std::nullopt;
@@ -205,17 +198,16 @@ void Following::finish(Table::iterator entry, Decision decision, const crdt::Met
   call_bytes_ -= call.operation.bytes();
   decision.id = call.id;
   const auto id = static_cast<std::uint64_t>(call.id);
-  if (call.errand.kind == Errand::Kind::loaded) {
+  if (const auto* loaded = std::get_if<errand::Loaded>(&call.errand)) {
     if (decision.outcome == Outcome::conflict) ++stats_.follower_loads_behind;
-    if (decision.outcome != Outcome::written &&
-        LoadResult::Kind{call.errand.detail} == LoadResult::Kind::value)
+    if (decision.outcome != Outcome::written && loaded->result == LoadResult::Kind::value)
       ++stats_.follower_loads_not_stored;
-  } else if (call.errand.kind == Errand::Kind::wait) {
+  } else if (is<Wait>(call.errand)) {
     outbox_.add(Confirmed{call.id, decision.outcome == Outcome::written});
-  } else if (call.errand.kind == Errand::Kind::look || call.errand.kind == Errand::Kind::fetch) {
+  } else if (is<errand::Read>(call.errand)) {
     if (decision.entry) ++stats_.fetches_found;
-    outbox_.add(FetchEnded{
-        call.errand.hashes.front(), bool{decision.entry}, {meta, decision.entry}, FetchId{id & ~fetch_bit}});
+    outbox_.add(
+        FetchEnded{call.hash, bool{decision.entry}, {meta, decision.entry}, FetchId{id & ~fetch_bit}});
   } else {
     outbox_.add(std::move(decision));
   }

@@ -18,9 +18,9 @@ constexpr Ms part_time{250};
 /// Lists a write that the member has executed.
 void Following::list_answered(Now now, const Call& call, const FollowerUpdate& answer) {
   const crdt::Operation operation = call.operation.view();
-  if (call.errand.kind == Errand::Kind::decide) {
+  if (is<errand::Decide>(call.errand)) {
     if (!call.is_listed() || !answer.record) {
-      if (operation.action > crdt::Operation::Action::expire) listed_.drop_value(call.errand.hashes.front());
+      if (operation.action > crdt::Operation::Action::expire) listed_.drop_value(call.hash);
       return;
     }
     crdt::Incoming record = *answer.record;
@@ -37,14 +37,14 @@ void Following::list_answered(Now now, const Call& call, const FollowerUpdate& a
 void Following::list_unanswered(Now now, const Call& call) {
   const crdt::Operation operation = call.operation.view();
   const crdt::EntryPlan plan{operation.entry, Ms::zero(), operation.ttl, store_.options().max_ttl};
-  const bool erases = call.errand.kind == Errand::Kind::erase && !call.has_shed_value;
+  const bool erases = is<errand::Erase>(call.errand) && !call.has_shed_value;
   // The value of an `update` is not kept, because it was computed from a value that may be outdated.
-  crdt::Incoming record{.has_value = call.errand.kind == Errand::Kind::set,
+  crdt::Incoming record{.has_value = is<errand::Set>(call.errand),
                         .key = operation.key,
                         .value = operation.value,
                         .attributes = plan.attributes()};
   const Ms ttl = record.has_value ? plan.ttl() : store_.options().max_ttl;
-  for (const crdt::KeyHash hash : call.errand.hashes) {
+  for (const crdt::KeyHash hash : call.written()) {
     record.meta = {
         hash, {}, copies_.time_of_write(call.began), static_cast<std::uint32_t>(ttl.count()), erases};
     listed_.add_unanswered(now, record, call.deadline);
@@ -92,9 +92,9 @@ void Following::send_part(Now now, Repetition part) {
     outbox_.send(member_->link, std::move(part));
     return;
   }
-  FollowerCall erases{.id = part_id, .errand = {.kind = Errand::Kind::erase}, .time = deadline};
-  for (const crdt::Outgoing& row : part.records) erases.errand.hashes.push_back(row.meta.hash);
-  outbox_.send(member_->link, std::move(erases));
+  errand::Erase erase;
+  for (const crdt::Outgoing& row : part.records) erase.hashes.push_back(row.meta.hash);
+  outbox_.send(member_->link, FollowerCall{.id = part_id, .errand = std::move(erase), .time = deadline});
 }
 
 bool Following::answers_part(const FollowerUpdate& update) const { return part_ && update.id == part_id; }

@@ -28,22 +28,24 @@ std::uint64_t Serving::number_of(LinkId link, std::uint64_t id) {
 }
 
 void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
-  using enum Errand::Kind;
   const Errand& errand = call.errand;
-  if (errand.kind == attach) return followers_.on_attach(follower, call.time);
-  if (errand.kind == noticed) return followers_.on_noticed(follower, errand.number);
-  if (errand.kind == leave) return followers_.dismiss(now, follower);
+  if (is<errand::Attach>(errand)) return followers_.on_attach(follower, call.time);
+  if (const auto* noticed = std::get_if<errand::Noticed>(&errand))
+    return followers_.on_noticed(follower, noticed->epoch);
+  if (is<errand::Leave>(errand)) return followers_.dismiss(now, follower);
   if (follower.phase != FollowerLinks::Phase::attached) return;
-  if (errand.kind == Errand::Kind::read) return read_reports_.on_follower_hits(now, errand.hashes);
-  if (errand.kind == loaded) return on_loaded(now, follower, call);
-  if (errand.kind <= erase && store_.clock().tick(now.wall) > call.time)
+  if (const auto* hits = std::get_if<errand::Hits>(&errand))
+    return read_reports_.on_follower_hits(now, hits->hashes);
+  if (is<errand::Loaded>(errand)) return on_loaded(now, follower, call);
+  if (may_write(errand) && store_.clock().tick(now.wall) > call.time)
     return followers_.close(now, follower, came_too_late);
-  if (errand.kind == set || errand.kind == erase) return write(now, follower, call);
+  if (is<errand::Set, errand::Erase>(errand)) return write(now, follower, call);
+  const Wait* const wait = std::get_if<Wait>(&errand);
   const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(call.id));
   const Running running{
       .asker = {follower.link, call.id},
-      .hash = errand.hashes.empty() ? store_.hash(call.operation.key) : errand.hashes.front(),
-      .is_write = errand.kind == decide || (errand.kind == wait && errand.wait.goal == Wait::Goal::confirmed),
+      .hash = is<errand::Read>(errand) ? call.hash : store_.hash(call.operation.key),
+      .is_write = is<errand::Decide>(errand) || (wait != nullptr && wait->goal == Wait::Goal::confirmed),
       .is_listed = call.terms.is_alone,
       .keeps_entry = call.operation.action != crdt::Operation::Action::increment,
       .changes_value = call.operation.action > crdt::Operation::Action::expire,
@@ -51,14 +53,14 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
   if (!has_room(follower, running) || running_.contains(number))
     return followers_.send(now, follower, {.id = call.id, .outcome = Outcome::unreachable});
   begin(follower, number, running);
-  if (errand.kind == decide) {
+  if (is<errand::Decide>(errand)) {
     if (const auto decision = deciding_.decide(now, {CallId{number}, call.operation, call.terms}))
       take(now, *decision);
-  } else if (errand.kind == wait) {
-    if (const auto result = deciding_.wait(now, CallId{number}, errand.wait))
+  } else if (wait != nullptr) {
+    if (const auto result = deciding_.wait(now, CallId{number}, *wait))
       outbox_.add(Confirmed{CallId{number}, *result});
-  } else if (errand.kind <= fetch) {
-    this->read(now, call, number);
+  } else if (is<errand::Read>(errand)) {
+    read(now, call, number);
   } else {
     on_load(now, follower, call, number);
   }
@@ -101,13 +103,13 @@ void Serving::write(Now now, Follower& follower, const FollowerCall& call) {
   const crdt::OnBehalf on_behalf;
   FollowerUpdate update{.id = call.id, .outcome = Outcome::written};
   timers_.now(Timer::pump);
-  if (call.errand.kind == Errand::Kind::set) {
+  if (is<errand::Set>(call.errand)) {
     const auto written = caller_store_.set_if({.stamp_by = call.time}, operation.key, operation.value,
                                               operation.ttl, now.wall, operation.entry);
     if (!written) return followers_.close(now, follower, came_too_late);
     update.notices.push_back(record_of(store_.hash(operation.key), *written, false));
   } else {
-    for (const crdt::KeyHash hash : call.errand.hashes)
+    for (const crdt::KeyHash hash : std::get<errand::Erase>(call.errand).hashes)
       update.notices.push_back(erase_for(now, follower, hash));
   }
   update.write = update.notices.back().stamp;
@@ -159,17 +161,16 @@ bool Serving::await_confirmation(Now now, Follower& follower, CallId id, Stamp s
 }
 
 void Serving::read(Now now, const FollowerCall& call, std::uint64_t number) {
-  const Errand& errand = call.errand;
-  const bool may_fetch = !links_.empty() && options_.fetch_timeout != Ms::zero() &&
-                         store_.wanted(errand.hashes.front(), now.wall);
-  const bool waits = may_fetch && errand.kind == Errand::Kind::fetch;
-  const FetchRequest request{
-      .hash = errand.hashes.front(),
-      .id = FetchId{number},
-      .reach = call.terms.reach,
-      .purpose = waits ? FetchRequest::Purpose{errand.detail} : FetchRequest::Purpose::background,
-      .load_time = errand.load_time,
-      .kind = KeyKind{errand.number}};
+  const auto& errand = std::get<errand::Read>(call.errand);
+  const bool may_fetch =
+      !links_.empty() && options_.fetch_timeout != Ms::zero() && store_.wanted(call.hash, now.wall);
+  const bool waits = may_fetch && !errand.is_look;
+  const FetchRequest request{.hash = call.hash,
+                             .id = FetchId{number},
+                             .reach = call.terms.reach,
+                             .purpose = waits ? errand.purpose : FetchRequest::Purpose::background,
+                             .load_time = errand.load_time,
+                             .kind = errand.kind};
   if (!waits) answer_with_value(now, number);
   if (may_fetch) fetcher_.fetch(now, {&request, 1});
 }

@@ -6,19 +6,20 @@
 namespace geolru::gossip {
 
 void Serving::on_load(Now now, Follower& follower, const FollowerCall& call, std::uint64_t number) {
+  const auto& load = std::get<errand::Load>(call.errand);
   const std::string_view key = call.operation.key;
   const crdt::KeyHash hash = store_.hash(key);
   Claimant claimant{number, call.operation.seen, std::min(call.time, store_.clock().last()),
                     now.steady + call.terms.timeout, now.steady + options_.load_wait};
-  if (call.errand.kind == Errand::Kind::reload) caller_store_.supersede_loads(hash);
-  if (call.errand.kind != Errand::Kind::load) return grant(now, key, claimant);
+  if (load.mode == errand::Load::Mode::again) caller_store_.supersede_loads(hash);
+  if (load.mode != errand::Load::Mode::shared) return grant(now, key, claimant);
   // Subscribes the follower to the key's invalidations. If the key is written during this load, the follower
   // then stops new callers from joining the load.
   followers_.watch(now, follower, hash);
   const FetchRequest fetch{.hash = hash,
                            .reach = call.terms.reach,
                            .purpose = FetchRequest::Purpose::load,
-                           .load_time = call.errand.load_time,
+                           .load_time = load.load_time,
                            .kind = kind_of_key(key)};
   const auto [flight, is_new] = flights_.try_emplace(hash, Flight{std::string{key}, fetch});
   const auto running = grants_.find(flight->second.grant);
@@ -93,18 +94,18 @@ void Serving::grant(Now now, std::string_view key, const Claimant& claimant) {
 
 void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   using Action = crdt::Operation::Action;
+  const auto [load_id, result_kind, source] = std::get<errand::Loaded>(call.errand);
   crdt::Operation operation = call.operation;
-  operation.entry.is_absent = LoadResult::Kind{call.errand.detail} == LoadResult::Kind::nothing &&
-                              operation.value.empty() && !operation.entry.is_hash;
+  operation.entry.is_absent =
+      result_kind == LoadResult::Kind::nothing && operation.value.empty() && !operation.entry.is_hash;
   const crdt::KeyHash hash = store_.hash(operation.key);
-  const std::uint64_t number = number_of(follower.link, call.errand.number);
+  const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(load_id));
   auto granted = grants_.extract(number);
   if (!granted.empty()) --follower.calls;
   answer(now, number, Outcome::declined);
   if (granted.empty() || granted.mapped().load.hash() != hash)
     return followers_.send(now, follower, {.id = call.id, .outcome = Outcome::unreachable});
   crdt::Load& load = granted.mapped().load;
-  const std::optional<WallMs> source = call.errand.source;
   const bool is_behind = source && caller_store_.is_behind(load.begun(), operation.entry.tags, *source);
   const bool is_tag_erased = caller_store_.is_tag_erased_since(load.begun(), operation.entry.tags);
   const crdt::OnBehalf on_behalf;
@@ -125,7 +126,7 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   const auto flight = flights_.find(hash);
   if (flight == flights_.end() || flight->second.grant != number) return;
   for (Claimant& each : flight->second.claimants) each.may_share = each.may_share && !is_tag_erased;
-  LoadResult result{.kind = LoadResult::Kind{call.errand.detail}};
+  LoadResult result{.kind = result_kind};
   if (result.kind == LoadResult::Kind::value)
     result.value = stored && stored->block ? stored->block : LoadResult::of(operation.value).value;
   land(now, flight, result);

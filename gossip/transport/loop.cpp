@@ -74,6 +74,10 @@ void Loop::on_claimed(std::function<void(const Claimed&)> notice) {
 
 std::optional<Decision> Loop::decide(const CallRequest& request) { return state_->driver->decide(request); }
 
+std::optional<Decision> Loop::delegate(const CallRequest& request, Errand errand) {
+  return state_->driver->delegate(request, std::move(errand));
+}
+
 std::optional<bool> Loop::wait(CallId id, const Wait& wait) { return state_->driver->wait(id, wait); }
 
 void Loop::on_decision(std::function<void(const Decision&)> notice) {

@@ -28,37 +28,122 @@ crdt::Meta read_stub(schema::FollowerUpdate::Stub::Reader from, const DecodeRule
   return to;
 }
 
+/// The values of FollowerCall.kind in the schema.
+enum class Kind : std::uint8_t {
+  decide,
+  set,
+  erase,
+  look,
+  fetch,
+  load,
+  load_alone,
+  reload,
+  loaded,
+  wait,
+  attach,
+  noticed,
+  hits,
+  leave
+};
+
+std::span<const crdt::KeyHash> hashes_of(const FollowerCall& call) {
+  if (const auto* erase = std::get_if<errand::Erase>(&call.errand)) return erase->hashes;
+  if (const auto* hits = std::get_if<errand::Hits>(&call.errand)) return hits->hashes;
+  return {&call.hash, call.hash != crdt::KeyHash{} || is<errand::Read>(call.errand) ? 1U : 0U};
+}
+
+/// Sets the fields of an errand apart from its hashes, and returns its kind.
+struct ErrandFields {
+  schema::FollowerCall::Builder to;
+
+  Kind operator()(const errand::Decide&) { return Kind::decide; }
+  Kind operator()(const errand::Set&) { return Kind::set; }
+  Kind operator()(const errand::Erase&) { return Kind::erase; }
+  Kind operator()(const errand::Attach&) { return Kind::attach; }
+  Kind operator()(const errand::Hits&) { return Kind::hits; }
+  Kind operator()(const errand::Leave&) { return Kind::leave; }
+  Kind operator()(const errand::Read& read) {
+    to.setNumber(static_cast<std::uint64_t>(read.kind));
+    to.setDetail(static_cast<std::uint8_t>(read.purpose));
+    if (read.load_time) to.setLoadTimeUs(read.load_time->count());
+    return read.is_look ? Kind::look : Kind::fetch;
+  }
+  Kind operator()(const errand::Load& load) {
+    using enum errand::Load::Mode;
+    if (load.load_time) to.setLoadTimeUs(load.load_time->count());
+    return load.mode == shared ? Kind::load : load.mode == alone ? Kind::load_alone : Kind::reload;
+  }
+  Kind operator()(const errand::Loaded& loaded) {
+    to.setNumber(static_cast<std::uint64_t>(loaded.load));
+    to.setDetail(static_cast<std::uint8_t>(loaded.result));
+    if (loaded.source) to.setSourceMs(std::max(loaded.source->time_since_epoch(), Ms{0}).count());
+    return Kind::loaded;
+  }
+  Kind operator()(const Wait& wait) {
+    to.setGoal(static_cast<std::uint8_t>(wait.goal));
+    to.setRegions(static_cast<std::uint16_t>(std::min(wait.wanted.regions, std::size_t{UINT16_MAX})));
+    to.setNeighbours(static_cast<std::uint16_t>(std::min(wait.wanted.neighbours, std::size_t{UINT16_MAX})));
+    to.setAwaited(wait.write.hlc.raw);
+    to.setWriter(static_cast<std::uint64_t>(wait.write.origin));
+    return Kind::wait;
+  }
+  Kind operator()(const errand::Noticed& noticed) {
+    to.setNumber(noticed.epoch);
+    return Kind::noticed;
+  }
+};
+
+Errand read_errand(schema::FollowerCall::Reader from, std::vector<crdt::KeyHash> hashes, Ms timeout) {
+  using Mode = errand::Load::Mode;
+  const Kind kind = enumerator_up_to(Kind::leave, from.getKind());
+  const LoaderTime load_time = from.getLoadTimeUs() >= 0 ? LoaderTime{from.getLoadTimeUs()} : std::nullopt;
+  decoding::require(!hashes.empty() || (kind != Kind::erase && kind != Kind::look && kind != Kind::fetch),
+                    "a wrong number of keys");
+  if (kind == Kind::decide) return errand::Decide{};
+  if (kind == Kind::set) return errand::Set{};
+  if (kind == Kind::erase) return errand::Erase{std::move(hashes)};
+  if (kind == Kind::look || kind == Kind::fetch)
+    return errand::Read{kind == Kind::look, KeyKind{from.getNumber()},
+                        enumerator_up_to(FetchPurpose{2}, from.getDetail()), load_time};
+  if (kind == Kind::load) return errand::Load{Mode::shared, load_time};
+  if (kind == Kind::load_alone) return errand::Load{Mode::alone, load_time};
+  if (kind == Kind::reload) return errand::Load{Mode::again, load_time};
+  if (kind == Kind::loaded)
+    return errand::Loaded{
+        CallId{from.getNumber()}, enumerator_up_to(LoadResult::Kind::failed, from.getDetail()),
+        from.getSourceMs() >= 0 ? std::optional{WallMs{Ms{from.getSourceMs()}}} : std::nullopt};
+  if (kind == Kind::wait)
+    return Wait{{Hlc{from.getAwaited()}, Origin{from.getWriter()}},
+                enumerator_up_to(Wait::Goal::applied, from.getGoal()),
+                {from.getRegions(), from.getNeighbours()},
+                timeout};
+  if (kind == Kind::attach) return errand::Attach{};
+  if (kind == Kind::noticed) return errand::Noticed{from.getNumber()};
+  if (kind == Kind::hits) return errand::Hits{std::move(hashes)};
+  return errand::Leave{};
+}
+
 }  // namespace
 
 std::size_t words_of(const FollowerCall& call) {
   return capnp::sizeInWords<schema::FollowerCall>() +
-         words_beside_records(DecideRequest{.operation = call.operation}) + call.errand.hashes.size();
+         words_beside_records(DecideRequest{.operation = call.operation}) + hashes_of(call).size();
 }
 
 void fill_fields(const FollowerCall& from, schema::FollowerCall::Builder to) {
-  const Errand& errand = from.errand;
   DecideRequest request{from.id, from.operation, from.terms.confirms};
   to.setValue(data_of(std::exchange(request.operation.value, "")));
   fill_fields(request, to.initRequest());
-  auto hashes = to.initHashes(static_cast<unsigned>(errand.hashes.size()));
-  for (unsigned i = 0; i < hashes.size(); ++i) hashes.set(i, static_cast<std::uint64_t>(errand.hashes[i]));
-  to.setKind(static_cast<std::uint8_t>(errand.kind));
-  to.setDetail(errand.detail);
+  const std::span<const crdt::KeyHash> keys = hashes_of(from);
+  auto hashes = to.initHashes(static_cast<unsigned>(keys.size()));
+  for (unsigned i = 0; i < hashes.size(); ++i) hashes.set(i, static_cast<std::uint64_t>(keys[i]));
+  to.setKind(static_cast<std::uint8_t>(std::visit(ErrandFields{to}, from.errand)));
   to.setReach(static_cast<std::uint8_t>(from.terms.reach));
   to.setAloneIfUnreachable(from.terms.alone_if_unreachable);
   to.setIsAlone(from.terms.is_alone);
   to.setHasFetched(from.terms.has_fetched);
   to.setTimeoutMs(static_cast<std::uint64_t>(std::max(from.terms.timeout, Ms{0}).count()));
-  to.setNumber(errand.number);
   to.setTime(from.time.raw);
-  if (errand.load_time) to.setLoadTimeUs(errand.load_time->count());
-  if (errand.source) to.setSourceMs(std::max(errand.source->time_since_epoch(), Ms{0}).count());
-  to.setGoal(static_cast<std::uint8_t>(errand.wait.goal));
-  to.setRegions(static_cast<std::uint16_t>(std::min(errand.wait.wanted.regions, std::size_t{UINT16_MAX})));
-  to.setNeighbours(
-      static_cast<std::uint16_t>(std::min(errand.wait.wanted.neighbours, std::size_t{UINT16_MAX})));
-  to.setAwaited(errand.wait.write.hlc.raw);
-  to.setWriter(static_cast<std::uint64_t>(errand.wait.write.origin));
 }
 
 FollowerCall read_fields(schema::FollowerCall::Reader from, const DecodeRules& rules) {
@@ -74,22 +159,12 @@ FollowerCall read_fields(schema::FollowerCall::Reader from, const DecodeRules& r
                         .confirms = request.confirms};
   FollowerCall to{request.id, request.operation, terms, {}, Hlc{from.getTime()}};
   to.operation.value = bytes_up_to(limits::value_bytes_max, from.getValue());
-  Errand& errand = to.errand;
-  errand.kind = enumerator_up_to(Errand::Kind::leave, from.getKind());
-  const auto hashes = from.getHashes();
-  const bool needs_hash = errand.kind >= Errand::Kind::erase && errand.kind <= Errand::Kind::fetch;
-  require(hashes.size() <= limits::records_per_frame_max && (hashes.size() != 0 || !needs_hash),
-          "a wrong number of keys");
-  for (const std::uint64_t hash : hashes) errand.hashes.push_back(crdt::KeyHash{hash});
-  errand.number = from.getNumber();
-  errand.detail =
-      enumerator_up_to<std::uint8_t>(errand.kind == Errand::Kind::loaded ? 3 : 2, from.getDetail());
-  if (from.getLoadTimeUs() >= 0) errand.load_time.emplace(from.getLoadTimeUs());
-  if (from.getSourceMs() >= 0) errand.source.emplace(Ms{from.getSourceMs()});
-  errand.wait = {{Hlc{from.getAwaited()}, Origin{from.getWriter()}},
-                 enumerator_up_to(Wait::Goal::applied, from.getGoal()),
-                 {from.getRegions(), from.getNeighbours()},
-                 terms.timeout};
+  const auto listed = from.getHashes();
+  require(listed.size() <= limits::records_per_frame_max, "a wrong number of keys");
+  std::vector<crdt::KeyHash> hashes;
+  for (const std::uint64_t hash : listed) hashes.push_back(crdt::KeyHash{hash});
+  if (!hashes.empty()) to.hash = hashes.front();
+  to.errand = read_errand(from, std::move(hashes), terms.timeout);
   return to;
 }
 

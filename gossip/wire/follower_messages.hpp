@@ -4,57 +4,81 @@
 #pragma once
 
 #include <chrono>
+#include <variant>
 
 #include "crdt/stamps.hpp"
 #include "gossip/wire/decide_messages.hpp"
+#include "gossip/wire/load_result.hpp"
 
 namespace geolru::gossip {
 
-/// Says which kind of request a follower makes. Also holds the request's arguments that have no field in
-/// crdt::Operation or CallTerms.
-struct Errand {
-  enum class Kind : std::uint8_t {
-    decide,  ///< The member passes an atomic call to the node that executes the key's atomic calls.
-    set,     ///< The member writes the operation's value.
-    erase,   ///< The member erases `hashes` in order. A hash may also stand for a tag or a clear.
-    look,    ///< The member reads the one key in `hashes` from its memory.
-    fetch,   ///< Like `look`, but on a miss the member asks other nodes for the key.
-    /// The follower asks for the key's value, but rejects the entry in Operation::seen. If the region has no
-    /// other value, the follower asks for permission to run its loader.
-    load,
-    load_alone,  ///< The follower asks to run its loader at once, even if another caller is loading the key.
-    reload,      ///< Like `load_alone`, but the member also discards the results of the key's running loads.
-    /// Ends or cancels the load with the call id `number`. Operation::action says what the member stores.
-    loaded,
-    wait,    ///< The member waits for a write, as Errand::wait describes.
-    attach,  ///< The follower asks to be served. The member does not answer this kind or those below.
-    /// The follower has applied all invalidations up to the FollowerUpdate::epoch in `number`. This request
-    /// also serves as the follower's heartbeat.
-    noticed,
-    read,   ///< Reports that callers have read the keys in `hashes` from the follower's memory.
-    leave,  ///< The follower is detaching, and asks the member for a goodbye.
-  } kind = Kind::decide;
-  std::vector<crdt::KeyHash> hashes = {};
-  /// For `look` and `fetch`, the key's KeyKind. For `loaded`, a call id. For `noticed`, an epoch.
-  std::uint64_t number = 0;
-  /// For `fetch`, the FetchRequest::Purpose. For `loaded`, the LoadResult::Kind.
-  std::uint8_t detail = 0;
-  /// For a load, the time that the follower's loaders have recently taken, if any has been timed.
-  std::optional<std::chrono::microseconds> load_time = std::nullopt;
-  /// For `loaded`, the time up to which the loader's source had every commit, if that is known.
-  std::optional<crdt::WallMs> source = std::nullopt;
-  Wait wait = {};
+enum class KeyKind : std::uint64_t;
+enum class FetchPurpose : std::uint8_t;
+/// The time that a node's loaders have recently taken, or nullopt if none has been timed.
+using LoaderTime = std::optional<std::chrono::microseconds>;
+
+/// The requests of a follower, each with the arguments that have no field in FollowerCall.
+namespace errand {
+struct Decide {};  ///< The member passes an atomic call to the key's decider.
+struct Set {};     ///< The member writes the operation's value.
+struct Erase {
+  std::vector<crdt::KeyHash> hashes;  ///< Erased in order. A hash may also stand for a tag or a clear.
 };
+struct Read {
+  bool is_look = false;  ///< The member answers from its memory, without waiting for other nodes.
+  KeyKind kind{};
+  FetchPurpose purpose{};
+  LoaderTime load_time = std::nullopt;
+};
+/// Asks for the key's value, unless it is the entry in Operation::seen, or else for permission to load it.
+struct Load {
+  enum class Mode : std::uint8_t {
+    shared,
+    alone,  ///< The follower runs its loader at once, even if another caller is loading the key.
+    again,  ///< Like `alone`, and the member discards the results of the key's running loads.
+  } mode = Mode::shared;
+  LoaderTime load_time = std::nullopt;
+};
+/// Ends or cancels a Load. Operation::action says what the member stores.
+struct Loaded {
+  CallId load{};
+  LoadResult::Kind result{};
+  std::optional<crdt::WallMs> source = std::nullopt;  ///< The loader's source had every commit up to here.
+};
+// The member does not answer the remaining errands.
+struct Attach {};  ///< The follower asks to be served.
+/// The follower has applied all invalidations up to a FollowerUpdate::epoch. Also serves as its heartbeat.
+struct Noticed {
+  std::uint64_t epoch = 0;
+};
+struct Hits {
+  std::vector<crdt::KeyHash> hashes;  ///< The keys that callers have read from the follower's memory.
+};
+struct Leave {};  ///< The follower is detaching, and asks the member for a goodbye.
+}  // namespace errand
+
+using Errand =
+    std::variant<errand::Decide, errand::Set, errand::Erase, errand::Read, errand::Load, errand::Loaded, Wait,
+                 errand::Attach, errand::Noticed, errand::Hits, errand::Leave>;
+
+template <typename... Kinds>
+[[nodiscard]] bool is(const Errand& errand) {
+  return (std::holds_alternative<Kinds>(errand) || ...);
+}
+[[nodiscard]] inline bool may_write(const Errand& errand) {
+  return is<errand::Decide, errand::Set, errand::Erase>(errand);
+}
 
 struct FollowerCall {
   CallId id{};
   crdt::Operation operation = {};
-  CallTerms terms = {};  ///< For a `load`, the timeout limits the wait for another caller's loader.
+  CallTerms terms = {};  ///< For a Load, the timeout limits the wait for another caller's loader.
   Errand errand = {};
   /// For a write: the deadline, as the latest stamp that the member may give the write. For a load: the
-  /// loaded value must get a version later than this time. For `attach`: the member serves the follower only
+  /// loaded value must get a version later than this time. For Attach: the member serves the follower only
   /// after the member's clock has passed this time.
   crdt::Hlc time = {};
+  crdt::KeyHash hash{};  ///< The key of a Read. Decide and Set have it too, or else zero.
 };
 
 /// A member's message to a follower. It may carry invalidations (`notices`), the answer to one call, or both.
@@ -71,7 +95,7 @@ struct FollowerUpdate {
   /// changed the key. An element with a zero stamp describes no write, and only identifies the key.
   std::vector<crdt::Meta> notices = {};
   /// The sequence number of this batch of `notices`, which the follower acknowledges with
-  /// Errand::Kind::noticed. Zero means that no acknowledgement is needed.
+  /// errand::Noticed. Zero means that no acknowledgement is needed.
   std::uint64_t epoch = 0;
   bool drops_all = false;
   bool wants_reads = false;

@@ -63,10 +63,10 @@ crdt::Decision AtomicCalls::execute_here(const crdt::Operation& operation, crdt:
   return decision;
 }
 
-crdt::Stamp AtomicCalls::write_here(const gossip::CallRequest& request) {
+crdt::Stamp AtomicCalls::write_here(const gossip::CallRequest& request, const gossip::Errand& errand) {
   const crdt::Operation& operation = request.operation;
   const WriteThrottle::Permit permit{cache_.throttle, operation.value.size()};
-  const crdt::Written written = request.errand.kind == gossip::Errand::Kind::set
+  const crdt::Written written = is<gossip::errand::Set>(errand)
                                     ? cache_.store.set(operation.key, operation.value, operation.ttl,
                                                        cache_.clock.now(), operation.entry)
                                     : cache_.store.erase(operation.key, cache_.clock.now());

@@ -66,15 +66,8 @@ class AtomicCalls {
   /// Executes an operation on this node's store alone.
   [[nodiscard]] crdt::Decision execute_here(const crdt::Operation& operation, crdt::Execution how);
 
-  /// Builds the request that a follower sends to its serving member to erase `hashes`. Each hash stands for
-  /// one key, for all entries with one tag, or for the whole cache.
-  [[nodiscard]] gossip::CallRequest erase_request(std::vector<crdt::KeyHash> hashes, bool confirms) {
-    return {.id = next_id(),
-            .terms = {.confirms = confirms},
-            .errand = {gossip::Errand::Kind::erase, std::move(hashes)}};
-  }
   /// Applies a set or erase request to this node's own store instead of sending it to a member.
-  crdt::Stamp write_here(const gossip::CallRequest& request);
+  crdt::Stamp write_here(const gossip::CallRequest& request, const gossip::Errand& errand);
 
   /// Called on the loop thread.
   void on_decision(const gossip::Decision& decision) { decisions_.answer(decision.id, decision); }

@@ -24,13 +24,16 @@ Poll Asking::poll(Waker& waker) {
   if (!wait_) {
     request_.operation = operation_.view();
     const WriteThrottle::Permit permit{calls_.cache().throttle, operation_.bytes()};
+    const bool is_atomic = is<gossip::errand::Decide>(errand_);
     if (calls_.is_local()) {
-      if (request_.errand.kind == gossip::Errand::Kind::decide) decide_here();
+      if (is_atomic) decide_here();
       return finished;
     }
     wait_.emplace(calls_.decisions_, request_.id, waker);
     decision_.outcome = Outcome::unknown;
-    if (std::optional<gossip::Decision> decision = calls_.cache().loop.decide(request_)) {
+    if (std::optional<gossip::Decision> decision =
+            is_atomic ? calls_.cache().loop.decide(request_)
+                      : calls_.cache().loop.delegate(request_, std::move(errand_))) {
       decision_ = *std::move(decision);
       return finished;
     }

@@ -22,8 +22,9 @@ class Asking {
  public:
   using Result = gossip::Decision;
 
-  Asking(AtomicCalls& calls, const gossip::CallRequest& request)
-      : calls_{calls}, request_{request}, operation_{request.operation} {}
+  Asking(AtomicCalls& calls, const gossip::CallRequest& request,
+         gossip::Errand errand = gossip::errand::Decide{})
+      : calls_{calls}, request_{request}, errand_{std::move(errand)}, operation_{request.operation} {}
 
   [[nodiscard]] Poll poll(Waker& waker);
   [[nodiscard]] Result result() { return std::move(decision_); }
@@ -33,6 +34,7 @@ class Asking {
 
   AtomicCalls& calls_;
   gossip::CallRequest request_;
+  gossip::Errand errand_;
   gossip::OwnedOperation operation_;
   gossip::Decision decision_;
   std::optional<Waits<gossip::CallId, gossip::Decision>::Wait> wait_;

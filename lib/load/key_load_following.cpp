@@ -7,11 +7,11 @@
 namespace geolru {
 
 Poll KeyLoad::ask_member(bool may_share) {
-  using Kind = gossip::Errand::Kind;
+  using Mode = gossip::errand::Load::Mode;
   using enum crdt::Outcome;
   if (!leads() || is_verification()) return finished;
   if (phase_ == Phase::joined)
-    request_grant(is_forced_ ? Kind::reload : may_share ? Kind::load : Kind::load_alone);
+    request_grant(is_forced_ ? Mode::again : may_share ? Mode::shared : Mode::alone);
   while (asking_) {
     if (const Poll until = asking_->poll(waker_)) return until;
     const gossip::Decision answer = asking_->result();
@@ -31,13 +31,13 @@ Poll KeyLoad::ask_member(bool may_share) {
       leave_flight();
     } else if (answer.outcome == kept || answer.outcome == conflict) {
       // The caller cannot use the member's value, so asks for a grant even if another node is loading.
-      request_grant(Kind::load_alone);
+      request_grant(Mode::alone);
     }
   }
   return finished;
 }
 
-void KeyLoad::request_grant(gossip::Errand::Kind kind) {
+void KeyLoad::request_grant(gossip::errand::Load::Mode mode) {
   const gossip::FetchRequest fetch = context_.peers.request_for(miss_, true);
   const crdt::Ms patience =
       refresh_ ? crdt::Ms::zero() : std::min(deadline_ - gossip::steady_now(), wait_max);
@@ -49,8 +49,8 @@ void KeyLoad::request_grant(gossip::Errand::Kind kind) {
       gossip::CallRequest{
           .id = *grant_,
           .operation = {.key = miss_.key, .seen = refresh_ ? crdt::identify_entry(&refresh_->held()) : 0},
-          .terms = {.timeout = patience, .reach = fetch.reach},
-          .errand = {.kind = kind, .load_time = fetch.load_time}});
+          .terms = {.timeout = patience, .reach = fetch.reach}},
+      gossip::errand::Load{mode, fetch.load_time});
 }
 
 /// Sends the load's result to the member, which ends the grant. There is no need to await the answer, because
@@ -60,16 +60,12 @@ void KeyLoad::return_grant(const gossip::LoadResult& result) noexcept {
   if (!grant_) return;
   try {
     const bool has_loaded = result.is_answer();
-    gossip::CallRequest request{
-        .id = context_.calls.next_id(),
-        .operation = has_loaded ? to_store_ : crdt::Operation{},
-        .errand = {.kind = gossip::Errand::Kind::loaded,
-                   .number = static_cast<std::uint64_t>(*std::exchange(grant_, std::nullopt)),
-                   .detail = static_cast<std::uint8_t>(result.kind),
-                   .source = source_}};
+    gossip::CallRequest request{.id = context_.calls.next_id(),
+                                .operation = has_loaded ? to_store_ : crdt::Operation{}};
+    const gossip::errand::Loaded loaded{*std::exchange(grant_, std::nullopt), result.kind, source_};
     request.operation.key = miss_.key;
     if (result.value) request.operation.value = result.value->value();
-    static_cast<void>(context_.loop.decide(request));
+    static_cast<void>(context_.loop.delegate(request, loaded));
   } catch (const std::
                bad_alloc&) {  // NOLINT(bugprone-empty-catch): the loop drops the link, which ends the grant.
   }

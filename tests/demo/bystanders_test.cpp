@@ -75,8 +75,7 @@ TEST_CASE_METHOD(Watched, "bystanders: an erase is an excuse only if a user has 
     namespace gossip = geolru::gossip;
     const sim::KeyHash hash = GENERATE(true, false) ? world.hash("kept") : geolru::crdt::clear_hash;
     world.act(world.size(), [&](gossip::Engine& engine, gossip::Now now) {
-      static_cast<void>(
-          engine.decide(now, {.id = gossip::CallId{1'000}, .errand = {gossip::Errand::Kind::erase, {hash}}}));
+      engine.delegate(now, {.id = gossip::CallId{1'000}}, gossip::errand::Erase{{hash}});
     });
     CHECK_THROWS_WITH(pass(1s), ContainsSubstring("Bystander: a follower's repetition"));
   }

@@ -35,22 +35,21 @@ struct Repeating {
     return wires.add(joining({&first, &second}, std::move(setup)), Wires::Listens::no);
   }
 
-  void call(CallRequest request) {
+  void call(CallRequest request, const Errand& errand = errand::Decide{}) {
     request.id = CallId{++calls};
-    wires.act(follower, [&](Engine& engine, Now at) { static_cast<void>(engine.decide(at, request)); });
+    wires.act(follower, [&](Engine& engine, Now at) { engine.delegate(at, request, errand); });
   }
   void set(std::string_view key, std::string_view value, Ms ttl = hour,
            const crdt::EntryOptions& entry = {}) {
-    call({.operation = {.key = key, .value = value, .ttl = ttl, .entry = entry},
-          .errand = {.kind = Errand::Kind::set}});
+    call({.operation = {.key = key, .value = value, .ttl = ttl, .entry = entry}}, errand::Set{});
   }
-  void erase(crdt::KeyHash hash) { call({.errand = {Errand::Kind::erase, {hash}}}); }
+  void erase(crdt::KeyHash hash) { call({}, errand::Erase{{hash}}); }
   void erase(std::string_view key) { erase(first.store->hash(key)); }
   void erase_many(std::size_t first_key, std::size_t count) {
-    Errand errand{Errand::Kind::erase};
+    errand::Erase errand;
     for (std::size_t i = 0; i < count; ++i)
       errand.hashes.push_back(first.store->hash(std::to_string(first_key + i)));
-    call({.errand = errand});
+    call({}, errand);
   }
   void await_calls() {
     REQUIRE(wires.run_until([&] { return follower.decisions.size() == calls; }));
@@ -147,9 +146,8 @@ TEST_CASE("repetition: the first member's clock corrects the times from before t
   wires.run(10ms);
   std::uint64_t id = 0;
   for (const char* key : {"earlier", "later"}) {
-    const CallRequest set{
-        CallId{++id}, {.key = key, .value = "mine", .ttl = 60s}, {}, {}, {Errand::Kind::set}};
-    wires.act(follower, [&](Engine& engine, Now at) { static_cast<void>(engine.decide(at, set)); });
+    const CallRequest set{CallId{++id}, {.key = key, .value = "mine", .ttl = 60s}};
+    wires.act(follower, [&](Engine& engine, Now at) { engine.delegate(at, set, errand::Set{}); });
   }
   wires.run(10ms);
   wires.set(member, "later", "newer");
@@ -429,7 +427,7 @@ TEST_CASE("repetition: a part that comes late erases nothing", "[follow]") {
   Hello hello = hello_of(wires, fleet.first);
   hello.follows = true;
   wires.say(late, hello);
-  wires.say(late, FollowerCall{.errand = {.kind = Errand::Kind::attach}});
+  wires.say(late, FollowerCall{.errand = errand::Attach{}});
   wires.run(10ms);
   // A set whose time is too far ahead counts as an erase.
   const bool is_erase = GENERATE(true, false), is_late = GENERATE(true, false);

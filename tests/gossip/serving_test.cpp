@@ -24,12 +24,14 @@ struct Served {
     Hello hello = hello_of(wires, member);
     hello.follows = true;
     wires.say(odd, hello);
-    wires.say(odd, FollowerCall{.errand = {.kind = Errand::Kind::attach}});
+    wires.say(odd, FollowerCall{.errand = errand::Attach{}});
     wires.run(10ms);
     REQUIRE(member.engine->followers() == 2);
   }
   void look(std::uint64_t id) {
-    wires.say(odd, FollowerCall{.id = CallId{id}, .errand = {Errand::Kind::look, {member.store->hash("k")}}});
+    wires.say(
+        odd, FollowerCall{
+                 .id = CallId{id}, .errand = errand::Read{.is_look = true}, .hash = member.store->hash("k")});
   }
   bool confirms(Wires::Node& writer) {
     writer.confirmed.clear();
@@ -54,7 +56,7 @@ TEST_CASE("serving: a silent holder delays one confirmation, and is skipped unti
   CHECK(fleet.wires.steady - began >= 125ms);
   CHECK(fleet.wires.steady - began < 140ms);
   CHECK(fleet.member.engine->health(fleet.wires.now(fleet.member)).problems.at(0).code == "follower_slow");
-  fleet.wires.say(fleet.odd, FollowerCall{.errand = {.kind = Errand::Kind::noticed, .number = 1}});
+  fleet.wires.say(fleet.odd, FollowerCall{.errand = errand::Noticed{1}});
   CHECK(fleet.confirms(writer));
 }
 
@@ -66,7 +68,7 @@ TEST_CASE("serving: a faulty follower loses only its own link", "[follow]") {
   SECTION("a late write") {
     fleet.wires.say(fleet.odd, FollowerCall{.id = CallId{1},
                                             .operation = {.key = "k", .ttl = hour},
-                                            .errand = {.kind = Errand::Kind::set},
+                                            .errand = errand::Set{},
                                             .time = Hlc::at(fleet.wires.wall(fleet.member) - 1ms)});
     CHECK(fleet.wires.get(fleet.member, "k") == "-");
   }
@@ -98,7 +100,7 @@ TEST_CASE("serving: large values take turns, which a frozen follower does not ke
     Hello hello = hello_of(wires, member, Origin{70 + i});
     hello.follows = true;
     wires.say(*readers.emplace_back(&wires.stranger(member)), hello);
-    wires.say(*readers.back(), FollowerCall{.errand = {.kind = Errand::Kind::attach}});
+    wires.say(*readers.back(), FollowerCall{.errand = errand::Attach{}});
   }
   wires.run(10ms);
   const auto answered = [&](std::uint64_t id) {
@@ -109,13 +111,15 @@ TEST_CASE("serving: large values take turns, which a frozen follower does not ke
       });
     });
   };
-  FollowerCall read{.id = CallId{1}, .errand = {Errand::Kind::look, {member.store->hash("large")}}};
+  FollowerCall read{
+      .id = CallId{1}, .errand = errand::Read{.is_look = true}, .hash = member.store->hash("large")};
   if (GENERATE(false, true))
     read = {CallId{1}, {.key = "large"}, {.is_alone = true}, {}, Hlc::at(wires.wall(member) + 1s)};
   readers[0]->reads = readers[1]->reads = false;
   for (Wires::Stranger* reader : readers) wires.say(*reader, read);
-  wires.say(*readers.back(),
-            FollowerCall{.id = CallId{2}, .errand = {Errand::Kind::look, {member.store->hash("small")}}});
+  wires.say(*readers.back(), FollowerCall{.id = CallId{2},
+                                          .errand = errand::Read{.is_look = true},
+                                          .hash = member.store->hash("small")});
   wires.run(50ms);
   CHECK(answered(1) == 2);
   CHECK(answered(2) == 1);
@@ -132,10 +136,11 @@ TEST_CASE("serving: no write of a burst returns before the neighbour has it", "[
   wires.act(fleet.follower, [&](Engine& engine, Now at) {
     for (std::uint64_t id = 1; id <= writes; ++id) {
       const std::string value = std::to_string(id);
-      static_cast<void>(engine.decide(at, {.id = CallId{id},
-                                           .operation = {.key = "k", .value = value, .ttl = hour},
-                                           .terms = {.confirms = true},
-                                           .errand = {.kind = Errand::Kind::set}}));
+      engine.delegate(at,
+                      {.id = CallId{id},
+                       .operation = {.key = "k", .value = value, .ttl = hour},
+                       .terms = {.confirms = true}},
+                      errand::Set{});
     }
   });
   REQUIRE(wires.run_until([&] { return wires.get(fleet.member, "k") == std::to_string(writes); }));
@@ -154,7 +159,7 @@ TEST_CASE("serving: a follower's fetch does not overtake its member's write of t
   static_cast<void>(store.set("k", "v", hour, wires.wall(fleet.member)));
   for (int i = 0; store.peek(store.hash("k")).value().block; ++i)
     static_cast<void>(store.set(std::to_string(i), "v", hour, wires.wall(fleet.member)));
-  wires.say(fleet.odd, FollowerCall{.id = CallId{1}, .errand = {Errand::Kind::fetch, {store.hash("k")}}});
+  wires.say(fleet.odd, FollowerCall{.id = CallId{1}, .errand = errand::Read{}, .hash = store.hash("k")});
   wires.run(100ms);
   CHECK(fleet.member.stats().fetches_found == 1);
 }

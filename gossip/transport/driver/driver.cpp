@@ -132,6 +132,16 @@ std::optional<Decision> Driver::decide(const CallRequest& request) {
   return decision;
 }
 
+std::optional<Decision> Driver::delegate(const CallRequest& request, Errand errand) {
+  std::optional<Decision> decision = Decision{.id = request.id};
+  const auto call = [&](Engine& engine, Now now) {
+    engine.delegate(now, request, std::move(errand));
+    decision.reset();
+  };
+  with_open_engine(std::cref(call), !request.terms.is_followed);
+  return decision;
+}
+
 std::optional<bool> Driver::wait(CallId id, const Wait& wait) {
   std::optional<bool> result = false;
   const auto call = [&](Engine& engine, Now now) { result = engine.wait(now, id, wait); };

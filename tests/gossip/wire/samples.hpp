@@ -252,14 +252,21 @@ inline std::vector<Message> all() {
       FollowerCall{CallId{7},
                    {.key = "k", .value = "v"},
                    {.timeout = Ms{9}, .is_alone = true, .confirms = true},
-                   {Errand::Kind::loaded,
-                    {crdt::KeyHash{3}},
-                    4,
-                    2,
-                    std::chrono::microseconds{5},
-                    WallMs{Ms{6}},
-                    {{hlc(1), origin(2)}, Wait::Goal::applied, {1, 2}}},
+                   errand::Loaded{CallId{4}, LoadResult::Kind::nothing, WallMs{Ms{6}}},
                    hlc(8)},
+      FollowerCall{.errand = errand::Set{}, .hash = crdt::KeyHash{3}},
+      FollowerCall{.errand = errand::Erase{{crdt::KeyHash{3}, crdt::KeyHash{4}}}, .hash = crdt::KeyHash{3}},
+      FollowerCall{.errand = errand::Read{true}, .hash = crdt::KeyHash{3}},
+      FollowerCall{.errand = errand::Read{false, KeyKind{4}, FetchPurpose{2}, LoaderTime{5}},
+                   .hash = crdt::KeyHash{3}},
+      FollowerCall{.errand = errand::Load{errand::Load::Mode::shared, LoaderTime{5}}},
+      FollowerCall{.errand = errand::Load{errand::Load::Mode::alone}},
+      FollowerCall{.errand = errand::Load{errand::Load::Mode::again}},
+      FollowerCall{.errand = Wait{{hlc(1), origin(2)}, Wait::Goal::applied, {1, 2}}},
+      FollowerCall{.errand = errand::Attach{}},
+      FollowerCall{.errand = errand::Noticed{4}},
+      FollowerCall{.errand = errand::Hits{{crdt::KeyHash{3}}}, .hash = crdt::KeyHash{3}},
+      FollowerCall{.errand = errand::Leave{}},
       FollowerUpdate{},
       FollowerUpdate{.now = hlc(9),
                      .released = hlc(8),
@@ -406,7 +413,9 @@ class Text {
     (void(out_ << parts << ' '), ...);
     out_ << '\n';
   }
-  static std::uint64_t n(Origin origin) { return static_cast<std::uint64_t>(origin); }
+  template <typename Id>
+  requires std::is_enum_v<Id>
+  static std::uint64_t n(Id id) { return static_cast<std::uint64_t>(id); }
   static auto n(WallMs wall) { return wall.time_since_epoch().count(); }
 
   void add(const Hello& m) {
@@ -555,16 +564,23 @@ class Text {
     for (const auto& [origin, stamp] : m.by_peer) line(n(origin), stamp.raw);
   }
   void add(const FollowerCall& m) {
-    const Errand& e = m.errand;
     add(DecideRequest{m.id, m.operation, m.terms.confirms});
-    line("followerCall", static_cast<int>(e.kind), e.number, int{e.detail}, m.time.raw,
-         m.terms.timeout.count());
+    line("followerCall", m.errand.index(), m.time.raw, m.terms.timeout.count(), n(m.hash));
     line(static_cast<int>(m.terms.reach), m.terms.alone_if_unreachable, m.terms.is_alone,
          m.terms.has_fetched);
-    line(e.load_time ? e.load_time->count() : -1, e.source ? e.source->time_since_epoch().count() : -1);
-    line(e.wait.write.hlc.raw, n(e.wait.write.origin), static_cast<int>(e.wait.goal), e.wait.wanted.regions,
-         e.wait.wanted.neighbours);
-    add(ReadReport{e.hashes});
+    const auto us = [](LoaderTime time) { return time ? time->count() : -1; };
+    if (const auto* e = std::get_if<errand::Erase>(&m.errand)) add(ReadReport{e->hashes});
+    if (const auto* e = std::get_if<errand::Hits>(&m.errand)) add(ReadReport{e->hashes});
+    if (const auto* e = std::get_if<errand::Noticed>(&m.errand)) line(e->epoch);
+    if (const auto* e = std::get_if<errand::Load>(&m.errand))
+      line(static_cast<int>(e->mode), us(e->load_time));
+    if (const auto* e = std::get_if<errand::Read>(&m.errand))
+      line(e->is_look, n(e->kind), static_cast<int>(e->purpose), us(e->load_time));
+    if (const auto* e = std::get_if<errand::Loaded>(&m.errand))
+      line(n(e->load), static_cast<int>(e->result), e->source ? e->source->time_since_epoch().count() : -1);
+    if (const auto* e = std::get_if<Wait>(&m.errand))
+      line(e->write.hlc.raw, n(e->write.origin), static_cast<int>(e->goal), e->wanted.regions,
+           e->wanted.neighbours);
   }
   void add(const FollowerUpdate& m) {
     line("followerUpdate", m.now.raw, m.released.raw, m.epoch, m.drops_all, m.wants_reads);
