@@ -101,7 +101,8 @@ std::string sealed(const std::vector<std::string>& blocks) {
 void restart(crdt::Store& store, SavedState state, Now now) {
   EngineOptions options{.cluster = std::string{cluster}};
   options.restart = {.serves_unconfirmed = true, .restored = std::move(state)};
-  Engine engine{std::move(options), store, now};
+  const auto made = Engine::make(std::move(options), store, now);
+  Engine& engine = *made;
   for (int step = 0; step < 2; ++step) {
     now = {now.steady + 3s, now.wall + 3s};
     engine.wake(now);

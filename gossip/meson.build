@@ -83,7 +83,8 @@ engine_sources = files(
   'snapshot/read.cpp',
   'snapshot/write.cpp',
   'engine.cpp',
-  'views.cpp',
+  'member_engine.cpp',
+  'member_views.cpp',
 )
 
 engine_lib = static_library('engine', engine_sources,

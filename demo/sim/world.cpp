@@ -122,7 +122,7 @@ void World::start(NodeId id) {
   node.wake_at = Us::max();
   node.leaving = false;
   restore_snapshot(id, options);
-  node.engine = std::make_unique<gossip::Engine>(options, *node.store, now_at(id));
+  node.engine = gossip::Engine::make(options, *node.store, now_at(id));
   for (Watcher* w : watchers_of(id)) w->started(id);
   events_.after(options_.sweep_every,
                 [this, id, incarnation = node.incarnation] { keep_up(id, incarnation); });

@@ -2,7 +2,7 @@
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include "gossip/cluster/freshness.hpp"
+#include "gossip/cluster/cluster_view.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
 #include "gossip/cluster/ownership.hpp"
 #include "gossip/cluster/roster.hpp"
@@ -11,25 +11,26 @@
 namespace geolru::gossip {
 
 struct ClusterState {
-  ClusterState(Context& context, Now now)
+  ClusterState(Context& context, Now now, ClusterView& view)
       : dialer{context.options.seeds, context.random.next()},
-        membership{context.store.options().max_drift},
+        membership{view.membership},
+        watermarks{view.watermarks},
         clock_watch{context},
         origin_evictor{context, watermarks, membership},
         ownership{context, membership},
         topology{context, now, watermarks, membership, clock_watch},
         roster{context, watermarks, membership, dialer, clock_watch},
-        freshness{context, watermarks, membership} {}
+        freshness{view.freshness} {}
 
   Dialer dialer;
-  Membership membership;
-  Watermarks watermarks;
+  Membership& membership;
+  Watermarks& watermarks;
   ClockWatch clock_watch;
   OriginEvictor origin_evictor;
   Ownership ownership;
   Topology topology;
   Roster roster;
-  Freshness freshness;
+  Freshness& freshness;
 };
 
 }  // namespace geolru::gossip

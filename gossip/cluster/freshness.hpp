@@ -28,6 +28,8 @@ class Freshness : Component {
   /// Returns the oldest watermarks of the other members. Ignores a member that has left or was replaced, and
   /// a member whose watermark is at least timing::member_lifetime behind the newest one in its region.
   [[nodiscard]] crdt::AppliedBefore applied_before(Now now) const;
+  /// See Engine::has_applied().
+  [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   /// Returns true if this node lags at most a few seconds behind the writes that its live peers can supply.
   [[nodiscard]] bool is_caught_up(Now now) const;
   /// Returns the other members that are presumed running. The next engine call invalidates the pointers.

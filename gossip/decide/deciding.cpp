@@ -64,20 +64,6 @@ void Deciding::settle(Now now) {
   }
 }
 
-const std::vector<std::string>& Deciding::other_regions(Now now) {
-  if (members_hash_ == cluster_.membership.hash()) return other_regions_;
-  for (const auto& [origin, member] : cluster_.membership.all()) {
-    const bool has_room = regions_seen_.size() < limits::members_max || regions_seen_.contains(member.region);
-    if (member.region != options_.region && has_room) regions_seen_[member.region] = now.wall;
-  }
-  const Ms kept_for = store_.options().retention() + timing::member_lifetime;
-  std::erase_if(regions_seen_, [&](const auto& region) { return now.wall - region.second > kept_for; });
-  other_regions_.clear();
-  for (const auto& [region, seen_at] : regions_seen_) other_regions_.push_back(region);
-  members_hash_ = cluster_.membership.hash();
-  return other_regions_;
-}
-
 std::string_view Deciding::check() const {
   for (const std::string_view violated : {calls_.check(), decider_.check(), waiters_.check()}) {
     if (!violated.empty()) return violated;

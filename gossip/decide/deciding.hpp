@@ -2,11 +2,6 @@
 // they run. Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include <map>
-#include <memory>
-#include <string>
-#include <vector>
-
 #include "gossip/decide/calls.hpp"
 #include "gossip/elect/admission.hpp"
 
@@ -31,8 +26,8 @@ class Deciding : Component {
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
   [[nodiscard]] std::optional<bool> wait(Now now, CallId id, const Wait& wait);
   [[nodiscard]] Waiters& waiters() { return waiters_; }
+  [[nodiscard]] const Waiters& waiters() const { return waiters_; }
   [[nodiscard]] bool decides(crdt::KeyHash hash) const { return election_.decides(hash); }
-  [[nodiscard]] const std::vector<std::string>& other_regions(Now now);
 
   void on_message(Now now, Link& link, const Candidacy& candidacy);
   void on_message(Now now, Link& link, const ReceivedDecideRequest& request) {
@@ -66,10 +61,6 @@ class Deciding : Component {
   Waiters waiters_;
   Decider decider_;
   Calls calls_;
-
-  std::map<std::string, WallMs> regions_seen_;  // When each other region last had a member here.
-  std::vector<std::string> other_regions_;      // The keys of `regions_seen_`.
-  std::optional<std::uint64_t> members_hash_;
 };
 
 }  // namespace geolru::gossip

@@ -2,12 +2,10 @@
 
 namespace geolru::gossip {
 
-FollowerCopies::FollowerCopies(Context& context, Now now, ClusterState& cluster)
+FollowerCopies::FollowerCopies(Context& context, Now now, ClusterView& cluster)
     : Component{context},
       cluster_{cluster},
-      wall_offset_{now.wall.time_since_epoch() - now.steady.time_since_epoch()} {
-  cluster_.membership = Membership{store_.options().max_drift};
-}
+      wall_offset_{now.wall.time_since_epoch() - now.steady.time_since_epoch()} {}
 
 void FollowerCopies::on_attached(Now now, const FollowerUpdate& first) {
   offset_.reset();

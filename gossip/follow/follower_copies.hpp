@@ -6,13 +6,13 @@
 // member may lack writes that this node has seen.
 #pragma once
 
-#include "gossip/cluster/cluster_state.hpp"
+#include "gossip/cluster/cluster_view.hpp"
 
 namespace geolru::gossip {
 
 class FollowerCopies : Component {
  public:
-  FollowerCopies(Context& context, Now now, ClusterState& cluster);
+  FollowerCopies(Context& context, Now now, ClusterView& cluster);
 
   /// Returns the member's hybrid time minus this node's steady time. The estimate errs on the low side.
   [[nodiscard]] std::optional<Ms> clock_offset() const { return offset_; }
@@ -48,7 +48,7 @@ class FollowerCopies : Component {
   void merge(Now now, const crdt::Incoming& record, bool precedes_loads = false);
   [[nodiscard]] Hlc unsafe();
 
-  ClusterState& cluster_;
+  ClusterView& cluster_;
   std::optional<Ms> offset_;
   Ms wall_offset_;
   Hlc heard_;  // The member's hybrid time in its last update.

@@ -19,9 +19,9 @@ namespace geolru::gossip {
 
 class Following : Component {
  public:
-  Following(Context& context, Now now, ClusterState& cluster, const Sessions& sessions)
+  Following(Context& context, Now now, ClusterView& cluster)
       : Component{context},
-        search_{context, sessions},
+        search_{context},
         copies_{context, now, cluster},
         listed_{context},
         patient_until_{now.steady + options_.connect_timeout} {}
@@ -29,7 +29,7 @@ class Following : Component {
   [[nodiscard]] MemberSearch& search() { return search_; }
   [[nodiscard]] const FollowerCopies& copies() const { return copies_; }
 
-  /// Engine delegates to these methods when the node is a follower. engine.hpp documents them.
+  /// FollowerEngine calls these methods. engine.hpp documents them.
   void receive(Now now, LinkId from, const Received& message);
   void disconnected(Now now, LinkId link, const std::string& reason);
   void refused_credentials(LinkId link) { refused_ = link; }

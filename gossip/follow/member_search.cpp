@@ -96,7 +96,7 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
     contact_->hello = *hello;
     if (const auto reason = hello->version < protocol_version_of_followers
                                 ? Words{"it is older than version 0.4"}
-                                : sessions_.mismatch(*hello))
+                                : mismatch(*hello, options_, store_.options()))
       fail(now, *reason, true);
   } else if (const auto* goodbye = std::get_if<Goodbye>(&message)) {
     fail(now, Words{Quoted{goodbye->reason}}, true);

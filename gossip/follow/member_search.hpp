@@ -23,9 +23,7 @@ class MemberSearch : Component {
     std::optional<Hello> hello = std::nullopt;
   };
 
-  MemberSearch(Context& context, const Sessions& sessions) : Component{context}, sessions_{sessions} {
-    timers_.now(Timer::search);
-  }
+  explicit MemberSearch(Context& context) : Component{context} { timers_.now(Timer::search); }
 
   void on_tick(Now now);
   void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
@@ -49,7 +47,6 @@ class MemberSearch : Component {
   void dial_next(Now now);
   void hang_up();
 
-  const Sessions& sessions_;
   std::vector<std::string> members_;  // Has the addresses of the region's serving members, best first.
   std::set<std::string> tried_;       // The addresses that this round of the search has already tried.
   std::optional<Contact> contact_, present_;

@@ -51,8 +51,8 @@ void Sessions::send_hello(Now now, Link& link) {
                            .serves = options_.serves_followers});
 }
 
-std::optional<Words> Sessions::mismatch(const Hello& hello) const {
-  const crdt::StoreOptions& rules = store_.options();
+std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
+                              const crdt::StoreOptions& rules) {
   const auto differs = [](const Words& what, const auto& theirs, const auto& ours) {
     return Words{what, " differs: ", theirs, " there, ", ours, " here"};
   };
@@ -63,8 +63,8 @@ std::optional<Words> Sessions::mismatch(const Hello& hello) const {
     return differs(Words{"protocol version"}, versions(hello.version_lowest, hello.version),
                    versions(protocol_version_lowest, protocol_version));
   }
-  if (hello.cluster != options_.cluster)
-    return differs(Words{"cluster"}, Quoted{hello.cluster}, Quoted{options_.cluster});
+  if (hello.cluster != options.cluster)
+    return differs(Words{"cluster"}, Quoted{hello.cluster}, Quoted{options.cluster});
   if (hello.max_ttl != rules.max_ttl) return differs(Words{"max_ttl"}, hello.max_ttl, rules.max_ttl);
   if (hello.max_drift != rules.max_drift)
     return differs(Words{"max_drift"}, hello.max_drift, rules.max_drift);
@@ -76,7 +76,8 @@ void Sessions::on_hello(Now now, Link& link, const Hello& hello) {
     return reject(now, link, {&EngineStats::rejected_out_of_turn, "a second greeting"});
   link.session.on_hello(hello, hello.region == options_.region);
   link.clock.on_hello(now.steady, hello.wall);
-  if (const std::optional<Words> reason = mismatch(hello)) return refuse_handshake(now, link, *reason);
+  if (const std::optional<Words> reason = mismatch(hello, options_, store_.options()))
+    return refuse_handshake(now, link, *reason);
   if (hello.origin == store_.self()) {
     // This node has dialled itself. The accepting socket still replies, so that the dialling one notices too.
     if (!link.session.is_dialled()) send_hello(now, link);

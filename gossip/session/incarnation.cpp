@@ -102,9 +102,7 @@ void Incarnation::on_clock_step(Now now, const ClockStep& step) {
 
 void Incarnation::log_start(Now now) {
   Words how{" as a local cache"};
-  if (options_.follows) {
-    how = Words{" as a follower in cluster ", Quoted{options_.cluster}};
-  } else if (!options_.advertise.empty() || !options_.seeds.empty()) {
+  if (!options_.advertise.empty() || !options_.seeds.empty()) {
     std::string seeds;
     for (const std::string& seed : options_.seeds) seeds += (seeds.empty() ? "" : ", ") + seed;
     how = Words{" in cluster ",

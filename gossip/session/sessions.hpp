@@ -12,6 +12,10 @@
 
 namespace geolru::gossip {
 
+/// Returns the reason why a node with these options cannot link with the hello's sender, or nullopt if it can.
+[[nodiscard]] std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
+                                            const crdt::StoreOptions& rules);
+
 class Sessions : Component {
  public:
   Sessions(Context& context, Now now, ClusterState& cluster, Replication& replication, Leases& leases,
@@ -38,8 +42,6 @@ class Sessions : Component {
   void on_hello(Now now, Link& link, const Hello& hello);
   void on_goodbye(Now now, Link& link, const Goodbye& goodbye);
 
-  /// Returns the reason why this node cannot link with the hello's sender, or nullopt if it can.
-  [[nodiscard]] std::optional<Words> mismatch(const Hello& hello) const;
   /// Answers a follower's hello, and removes the link from `links_`. The caller takes over the connection.
   void give_away(Now now, Link& link) {
     send_hello(now, link);

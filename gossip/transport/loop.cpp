@@ -74,8 +74,8 @@ void Loop::on_claimed(std::function<void(const Claimed&)> notice) {
 
 std::optional<Decision> Loop::decide(const CallRequest& request) { return state_->driver->decide(request); }
 
-std::optional<Decision> Loop::delegate(const CallRequest& request, Errand errand) {
-  return state_->driver->delegate(request, std::move(errand));
+std::optional<Decision> Loop::delegate(const CallRequest& request, const Errand& errand) {
+  return state_->driver->delegate(request, errand);
 }
 
 std::optional<bool> Loop::wait(CallId id, const Wait& wait) { return state_->driver->wait(id, wait); }

@@ -71,7 +71,7 @@ class Loop {
   /// decide() runs an atomic call, and wait() waits for a write to reach other nodes, like the Engine methods
   /// of the same names. The store must be replicated. After close(), both fail at once and do nothing.
   [[nodiscard]] std::optional<Decision> decide(const CallRequest& request);
-  [[nodiscard]] std::optional<Decision> delegate(const CallRequest& request, Errand errand);
+  [[nodiscard]] std::optional<Decision> delegate(const CallRequest& request, const Errand& errand);
   [[nodiscard]] std::optional<bool> wait(CallId id, const Wait& wait);
   /// Set the callbacks that get their later results on the loop thread. Set them first. They must not throw.
   void on_decision(std::function<void(const Decision&)> notice);

@@ -79,7 +79,8 @@ std::optional<bool> Waiters::result_of(Now now, const Question& question, Hlc wr
     if (!question.has_skipped && barrier_.skips_follower()) ++stats_.confirmations_skipped;
     return !question.has_skipped && !barrier_.skips_follower();
   }
-  if (question.goal == Goal::applied && has_applied(now, {write, question.writer})) return true;
+  if (question.goal == Goal::applied && cluster_.freshness.has_applied(now, {write, question.writer}))
+    return true;
   if (question.goal == Goal::acknowledged) {
     const bool is_safe = question.wanted.neighbours == 0 || question.writer != store_.self() ||
                          replication_.spare_sender.secure(now, write);
@@ -163,13 +164,6 @@ void Waiters::end(const Question& question, CallId id, bool result) {
   using Kind = Confirmation::Kind;
   if (question.goal == Goal::noticed)
     outbox_.send_or_defer(*link, Confirmation{id, result ? Kind::applied : Kind::skipped, {}});
-}
-
-bool Waiters::has_applied(Now now, const Stamp& write) const {
-  // A write that has expired on every node counts as applied, because its watermark may have been dropped.
-  const bool has_expired = write.hlc.ms() + store_.options().retention() < store_.clock().now(now.wall);
-  if (has_expired || write.origin == store_.self()) return true;
-  return write.hlc <= cluster_.watermarks.of(write.origin) && !store_.hides_replicas();
 }
 
 /// Returns the stamp up to which a peer has this node's writes, with the large values that it wants. A peer

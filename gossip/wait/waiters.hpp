@@ -57,8 +57,6 @@ class Waiters : Component {
   /// The engine calls this after each event that it handles.
   void update(Now now);
 
-  /// Returns true if this node has applied `write` and all earlier writes of the same origin.
-  [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   [[nodiscard]] Acknowledged acknowledged(const Stamp& write) const;
   [[nodiscard]] std::string_view check() const {
     return queues_.empty() || timers_.runs(Timer::waiters) ? "" : "waits end";

@@ -31,9 +31,9 @@ Poll Asking::poll(Waker& waker) {
     }
     wait_.emplace(calls_.decisions_, request_.id, waker);
     decision_.outcome = Outcome::unknown;
-    if (std::optional<gossip::Decision> decision =
-            is_atomic ? calls_.cache().loop.decide(request_)
-                      : calls_.cache().loop.delegate(request_, std::move(errand_))) {
+    if (std::optional<gossip::Decision> decision = is_atomic
+                                                       ? calls_.cache().loop.decide(request_)
+                                                       : calls_.cache().loop.delegate(request_, errand_)) {
       decision_ = *std::move(decision);
       return finished;
     }

@@ -138,8 +138,8 @@ TEST_CASE("repetition: the first member's clock corrects the times from before t
   Wires::Node& member = wires.add(Repeating::of_member());
   Wires::Node& follower = wires.add(joining({&member}, Repeating::of_follower()), Wires::Listens::no);
   follower.wall_offset = GENERATE(-30s, 30s);
-  follower.engine = std::make_unique<Engine>(joining({&member}, Repeating::of_follower()).engine,
-                                             *follower.store, wires.now(follower));
+  follower.engine =
+      Engine::make(joining({&member}, Repeating::of_follower()).engine, *follower.store, wires.now(follower));
   wires.cut(member, follower);
   wires.run(3s);
   wires.set(member, "earlier", "old");

@@ -105,7 +105,7 @@ class Wires {
     node->store = std::make_unique<crdt::Store>(setup.store, Origin{1'000 * (node->index + 1)});
     nodes_.push_back(std::move(node));
     Node& added = *nodes_.back();
-    added.engine = std::make_unique<Engine>(setup.engine, *added.store, now(added));
+    added.engine = Engine::make(setup.engine, *added.store, now(added));
     drain(added);
     return added;
   }

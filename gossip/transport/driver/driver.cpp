@@ -60,7 +60,7 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
                      [](uv_prepare_t* handle) { static_cast<Driver*>(handle->data)->turn(); });
     resolver_ = std::make_unique<Resolver>([waker = waker_] { waker->wake(); });
     if (options.before_start) options.before_start(options.engine);
-    engine_ = std::make_unique<Engine>(std::move(options.engine), store, clock_.read());
+    engine_ = Engine::make(std::move(options.engine), store, clock_.read());
     is_joining_ = engine_->is_joining(clock_.read());
     note_input();
     if (!tls_ && allows_plain_) {
@@ -132,10 +132,10 @@ std::optional<Decision> Driver::decide(const CallRequest& request) {
   return decision;
 }
 
-std::optional<Decision> Driver::delegate(const CallRequest& request, Errand errand) {
+std::optional<Decision> Driver::delegate(const CallRequest& request, const Errand& errand) {
   std::optional<Decision> decision = Decision{.id = request.id};
   const auto call = [&](Engine& engine, Now now) {
-    engine.delegate(now, request, std::move(errand));
+    engine.delegate(now, request, errand);
     decision.reset();
   };
   with_open_engine(std::cref(call), !request.terms.is_followed);

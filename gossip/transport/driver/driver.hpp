@@ -54,7 +54,7 @@ class Driver final : private ConnectionOwner {
   void on_claimed(std::function<void(const Claimed&)> notice) { claim_notice_.set(std::move(notice)); }
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
   [[nodiscard]] std::optional<Decision> decide(const CallRequest& request);
-  [[nodiscard]] std::optional<Decision> delegate(const CallRequest& request, Errand errand);
+  [[nodiscard]] std::optional<Decision> delegate(const CallRequest& request, const Errand& errand);
   [[nodiscard]] std::optional<bool> wait(CallId id, const Wait& wait);
   void on_decision(std::function<void(const Decision&)> notice) { decision_notice_.set(std::move(notice)); }
   void on_confirmed(std::function<void(const Confirmed&)> notice) {

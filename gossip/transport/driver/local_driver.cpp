@@ -12,7 +12,7 @@ namespace geolru::gossip::transport {
 LocalDriver::LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     : log_{std::move(options.log), LogThread::Lifetime::while_busy},
       clock_{clock},
-      engine_{options.engine, store, clock_.read()},
+      engine_{Engine::make(options.engine, store, clock_.read())},
       upkeep_{store} {
   // A cache without peers needs no credentials. Load them anyway, so that a wrong path is still reported.
   if (!options.security.is_plain()) static_cast<void>(TlsContext{options.security, options.engine.cluster});
@@ -21,7 +21,7 @@ LocalDriver::LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clo
 
 void LocalDriver::with_engine(const std::function<void(Engine&, Now)>& call) {
   const crdt::Lock lock{engine_mutex_};
-  call(engine_, clock_.read());
+  call(*engine_, clock_.read());
   forward_log();
 }
 
@@ -34,7 +34,7 @@ void LocalDriver::close() {
 
 /// Without peers, the engine's only outputs are log lines.
 void LocalDriver::forward_log() {
-  while (std::optional<Output> output = engine_.poll()) {
+  while (std::optional<Output> output = engine_->poll()) {
     if (Log* line = std::get_if<Log>(&*output)) log_.post(std::move(*line));
   }
 }
@@ -47,9 +47,9 @@ SteadyMs LocalDriver::turn(SteadyMs period_start) noexcept {
     upkeep_.run({.steady = period_start, .wall = now.wall});
     log_.join_if_idle();
     const crdt::Lock lock{engine_mutex_};
-    if (now.steady >= engine_.deadline()) engine_.wake(clock_.read());
+    if (now.steady >= engine_->deadline()) engine_->wake(clock_.read());
     forward_log();
-    return std::min(upkeep_.due(), engine_.deadline());
+    return std::min(upkeep_.due(), engine_->deadline());
   } catch (const std::bad_alloc&) {
     return period_start + sweep_period;
   }

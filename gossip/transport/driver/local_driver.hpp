@@ -31,7 +31,7 @@ class LocalDriver {
   LogThread log_;
   NodeClock& clock_;
   crdt::Mutex engine_mutex_;
-  Engine engine_ GUARDED_BY(engine_mutex_);
+  std::unique_ptr<Engine> engine_ GUARDED_BY(engine_mutex_);
   Upkeep upkeep_;
   std::optional<Chore> chore_;  // Declared last, because the chore uses the other members.
 };

@@ -1,0 +1,84 @@
+// gossip/follower_engine.hpp – the engine of a follower, which has one link, to the member that serves it.
+// Not thread-safe.
+#pragma once
+
+#include "gossip/engine_state.hpp"
+#include "gossip/follow/following.hpp"
+
+namespace geolru::gossip {
+
+class FollowerEngine final : public Engine, Component {
+ public:
+  FollowerEngine(EngineOptions options, crdt::Store& store, Now now)
+      : Engine{std::move(options), store},
+        Component{*state_},
+        following_{*state_, now, state_->view},
+        began_{now.wall} {
+    outbox_.log(now, Severity::info, Topic::started, std::string_view{}, "started ", Quoted{options_.name},
+                " of region ", Quoted{options_.region}, " as a follower in cluster ",
+                Quoted{options_.cluster}, ", origin ", store_.self());
+  }
+
+  void resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
+                const std::string& problem) override {
+    following_.search().on_resolved(now, name, addresses, problem);
+  }
+  void connected(Now now, LinkId link) override { following_.search().on_connected(now, link); }
+  void disconnected(Now now, LinkId link, const std::string& reason) override {
+    following_.disconnected(now, link, reason);
+  }
+  void refused_credentials(LinkId link) override { following_.refused_credentials(link); }
+  void heard(Now now, LinkId from) override { following_.heard(now, from); }
+  void receive(Now now, LinkId from, std::span<const std::byte> payload) override {
+    const Decoded decoded = decode_counted(payload);
+    if (const auto* rejected = std::get_if<Rejected>(&decoded))
+      disconnected(now, from, reject(&EngineStats::rejected_nonsense, nonsense + rejected->reason));
+    if (const auto* message = std::get_if<Received>(&decoded)) following_.receive(now, from, *message);
+    cleared(now);
+  }
+  void garbled(Now now, LinkId from, const std::string& reason) override {
+    disconnected(now, from, reject(&EngineStats::rejected_garbled, reason));
+  }
+  void wake(Now now) override { following_.wake(now); }
+  SteadyMs deadline() const override {
+    if (gone()) return SteadyMs::max();
+    return std::min({timers_.due(Timer::search), timers_.due(Timer::following), outbox_.log_due()});
+  }
+
+  void fetch(Now now, std::span<const FetchRequest> requests) override {
+    for (const FetchRequest& request : requests) following_.fetch(now, request);
+  }
+  void delegate(Now now, const CallRequest& request, const Errand& errand) override {
+    following_.call(now, request, errand);
+  }
+  std::optional<Decision> decide(Now now, const CallRequest& request) override {
+    delegate(now, request, errand::Decide{});
+    return std::nullopt;
+  }
+  std::optional<bool> wait(Now now, CallId id, const Wait& wait) override {
+    const Ms timeout = wait.goal == Wait::Goal::confirmed ? timing::member_wait : wait.timeout;
+    delegate(now, {.id = id, .terms = {.timeout = timeout}}, wait);
+    return std::nullopt;
+  }
+  bool is_drained() const override { return following_.is_drained(); }
+  void leave(Now now, Ms timeout) override { following_.leave(now, timeout); }
+  bool gone() const override { return following_.gone(); }
+
+  std::vector<MemberView> members(Now now) const override {
+    std::vector<MemberView> views = list_members(now, began_, {});
+    for (MemberView& view : views) view.linked = view.origin == following_.member();
+    return views;
+  }
+  Health health(Now now) const override { return following_.health(now); }
+  bool is_ready(Now) const override { return following_.is_ready(); }
+  std::uint64_t acknowledgements() const override { return following_.updates(); }
+  std::optional<Ms> member_clock() const override { return following_.copies().clock_offset(); }
+  std::string_view check() const override { return store_.check(); }
+  bool established(LinkId) const override { return true; }
+
+ private:
+  Following following_;
+  const WallMs began_;
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,370 @@
+#include "gossip/member_engine.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace geolru::gossip {
+
+MemberEngine::MemberEngine(EngineOptions options, crdt::Store& store, Now now)
+    : Engine{std::move(options), store},
+      Component{*state_},
+      cluster_{*state_, now, state_->view},
+      replication_{*state_, now, cluster_,
+                   [this](crdt::KeyHash hash) {
+                     leases_.end_transfer(hash);
+                     replication_.handover_receiver.schedule();
+                     replication_.spare_keeper.schedule();
+                     timers_.now(Timer::fetches);  // A fetch may be waiting for the value.
+                   }},
+      leases_{*state_, replication_.replica, cluster_.ownership, replication_.transfers, replication_.sender},
+      fetcher_{*state_,
+               replication_.replica,
+               cluster_,
+               leases_,
+               replication_.transfers,
+               replication_.sender,
+               [this](Now at) { return sessions_.is_joining(at); }},
+      sessions_{*state_, now, cluster_, replication_, leases_, fetcher_},
+      incarnation_{*state_, now, cluster_, replication_, sessions_},
+      serving_{*state_,  store,     replication_.replica, followers_, leases_,
+               fetcher_, deciding_, read_reports_,        clear_log_} {
+  replication_.backlog.update_acknowledged(now);
+  replication_.backlog.update_streamed(now);
+  timers_.set(Timer::round, now.steady);
+  timers_.set(Timer::gossip, now.steady + options_.gossip_interval);
+}
+
+// -- Messages ----------------------------------------------------------------------------------------
+
+/// Has one handler for each kind of message, so a kind without a handler does not compile.
+struct MemberEngine::Dispatch {
+  MemberEngine& s;
+  Replication& r;
+  Now now;
+  Link& link;
+  Verdict verdict = Ok{};
+
+  void operator()(const Hello& hello) const {
+    if (!hello.follows || link.is_established() || link.session.is_dialled() ||
+        mismatch(hello, s.options_, s.store_.options()))
+      return s.sessions_.on_hello(now, link, hello);
+    link.session.on_hello(hello, false);
+    s.followers_.adopt(now, link);
+  }
+  void operator()(const FollowerCall&) const {}
+  void operator()(const FollowerUpdate&) const {}
+  void operator()(const ReceivedRepetition&) const {}
+  void operator()(const Goodbye& goodbye) const {
+    s.deciding_.on_goodbye(link);
+    if (goodbye.leaving) s.deciding_.waiters().on_peer_leaving(now, link);
+    s.sessions_.on_goodbye(now, link, goodbye);
+  }
+  void operator()(const Members& members) const { s.cluster_.roster.on_members(now, link, members); }
+  void operator()(const Digest& digest) {
+    verdict = r.receiver.on_digest(now, link, digest);
+    s.sessions_.health().on_streams_changed(now);
+  }
+  void operator()(const ReceivedRecords& records) { verdict = r.receiver.on_records(now, link, records); }
+  void operator()(const Heartbeat& heartbeat) const {
+    r.receiver.on_heartbeat(now, link, heartbeat);
+    r.spare_sender.on_heartbeat(link, heartbeat);
+    s.deciding_.waiters().on_heartbeat(link);
+  }
+  void operator()(const Refused& refused) const { r.sender.on_refused(now, link, refused); }
+  void operator()(const Receipt& receipt) const { r.sender.on_receipt(now, link, receipt); }
+  void operator()(const WatermarkRequest& request) const {
+    s.deciding_.waiters().on_message(now, link, request);
+  }
+  void operator()(const Acknowledgements& message) const {
+    s.deciding_.waiters().on_message(now, link, message);
+  }
+  void operator()(const Fetch& fetch) const { s.fetcher_.on_fetch(now, link, fetch); }
+  void operator()(const ReceivedFetched& fetched) const {
+    if (fetched.whole) return r.auditor.repair(now, link, fetched.records);
+    s.fetcher_.on_fetched(now, link, fetched);
+  }
+  void operator()(const ReadReport& reads) const { s.read_reports_.on_report(now, link, reads); }
+  void operator()(const ReceivedClaim& claim) const {
+    s.fetcher_.on_claim(now, claim);
+    s.leases_.on_claim(now, link, claim);
+  }
+  void operator()(const CatchUpNotice& notice) const {
+    r.catch_up_client.region_source().on_notice(now, link, notice);
+  }
+  void operator()(const ReceivedHandover& message) const {
+    if (!link.speaks_handover()) return;
+    switch (message.kind) {
+      case HandoverKind::ask:
+        return r.handover_sender.on_ask(link, message.held);
+      case HandoverKind::want:
+        return r.handover_sender.on_want(now, link, message.marks);
+      case HandoverKind::draining:
+        return r.handover_receiver.on_draining(link);
+      case HandoverKind::offer:
+      case HandoverKind::last:
+        return r.handover_receiver.on_offer(now, link, message);
+      case HandoverKind::values:
+        return r.handover_receiver.on_values(now, link, message);
+      case HandoverKind::spare:
+        return r.spare_keeper.on_offer(now, link, message);
+      case HandoverKind::lacks:
+        return r.spare_sender.on_lacks(now, link, message.marks);
+    }
+  }
+  void operator()(const Candidacy& message) const {
+    if (message.is_joining != link.roles.is_joining()) s.cluster_.topology.schedule_review();
+    to_deciding(message);
+  }
+  void operator()(const ReceivedDecideRequest& message) const { to_deciding(message); }
+  void operator()(const ReceivedDecideAnswer& message) const { to_deciding(message); }
+  void operator()(const Confirmation& message) const { to_deciding(message); }
+  void to_deciding(const auto& message) const {
+    if (speaks_decide(link)) s.deciding_.on_message(now, link, message);
+  }
+  void operator()(const ListKeys& request) const { s.key_lister_.on_request(now, link, request); }
+  void operator()(const KeyList& page) const { s.key_lister_.on_page(link, page); }
+  void operator()(const Audit& audit) const { r.auditor.on_audit(now, link, audit); }
+  void operator()(const ReceivedVersions& versions) const { r.auditor.on_versions(now, link, versions); }
+  void operator()(const ChunkRequest& request) const { r.transfers.on_chunk_request(now, link, request); }
+  void operator()(const ReceivedChunk& chunk) const {
+    const auto ended = r.transfers.on_chunk(now, link, chunk);
+    if (!ended) return;
+    if (ended->is_relayed) r.sender.schedule_relay();
+    s.fetcher_.on_transferred(now, *ended);
+    r.transfers.resume(now, link);
+  }
+};
+
+/// Decodes a payload and calls its handler. If the result is Ok, the handler may have destroyed `link`.
+Verdict MemberEngine::dispatch(Now now, Link& link, std::span<const std::byte> payload) {
+  const Decoded decoded = decode_counted(payload);
+  if (decoded.has_unknown_fields) ++stats_.skipped_fields;
+  if (const auto* rejected = std::get_if<Rejected>(&decoded))
+    return ProtocolError{&EngineStats::rejected_nonsense, nonsense + rejected->reason};
+  const auto* message = std::get_if<Received>(&decoded);
+  const bool is_of_handshake = message != nullptr && (std::holds_alternative<Hello>(*message) ||
+                                                      std::holds_alternative<Goodbye>(*message));
+  if (!is_of_handshake && !link.is_established())
+    return ProtocolError{&EngineStats::rejected_out_of_turn, "it speaks before greeting"};
+  if (message == nullptr) {
+    ++stats_.skipped_messages;  // Only a newer node knows this kind.
+    return Ok{};
+  }
+  Dispatch handlers{*this, replication_, now, link};
+  std::visit(handlers, *message);
+  return handlers.verdict;
+}
+
+/// The links of followers are not listed in `links_`.
+void MemberEngine::receive_from_follower(Now now, LinkId from, std::span<const std::byte> payload) {
+  FollowerLinks::Follower* const follower = followers_.find(from);
+  if (follower == nullptr) return;
+  const Decoded decoded = decode_counted(payload);
+  if (const auto* rejected = std::get_if<Rejected>(&decoded))
+    return followers_.close(now, *follower,
+                            reject(&EngineStats::rejected_nonsense, nonsense + rejected->reason));
+  const auto* message = std::get_if<Received>(&decoded);
+  if (message == nullptr) return;
+  follower->heard_at = now.steady;
+  if (const auto* call = std::get_if<FollowerCall>(message)) {
+    serving_.on_call(now, *follower, *call);
+  } else if (const auto* part = std::get_if<ReceivedRepetition>(message)) {
+    serving_.on_repetition(now, *follower, *part);
+  } else {
+    return followers_.close(now, *follower,
+                            reject(&EngineStats::rejected_out_of_turn, "it sends a member's message"));
+  }
+  serving_.settle(now);
+}
+
+void MemberEngine::settle(Now now) {
+  clear_log_.log_news(now);
+  deciding_.settle(now);
+  serving_.settle(now);
+  if (!leave_by_ || !followers_.empty() || sessions_.departure().has_begun()) return;
+  sessions_.leave(now, *leave_by_ - now.steady);
+  // Tells the neighbours that this node has stopped deciding, before any goodbye is sent.
+  deciding_.settle(now);
+  timers_.now(Timer::pump);
+}
+
+void MemberEngine::receive(Now now, LinkId from, std::span<const std::byte> payload) {
+  Link* const link = links_.find(from);
+  if (link == nullptr) return receive_from_follower(now, from, payload);
+  link->activity.on_frame(now.steady, payload.size() + limits::frame_header_bytes);
+  const Verdict verdict = dispatch(now, *link, payload);
+  if (const auto* error = std::get_if<ProtocolError>(&verdict)) sessions_.reject(now, *link, *error);
+  if (std::holds_alternative<OriginConflict>(verdict))
+    incarnation_.new_incarnation(now, "somebody else writes as this origin", Incarnation::Keep::everything);
+  sessions_.settle(now);
+  settle(now);
+  read_reports_.send_if_due();
+}
+
+// -- Timers ------------------------------------------------------------------------------------------
+
+void MemberEngine::wake(Now now) {
+  Replication& r = replication_;
+  incarnation_.check_own_clock(now);
+  const auto is_due = [&](Timer timer) { return timers_.is_due(timer, now.steady); };
+  if (is_due(Timer::pump)) {
+    timers_.stop(Timer::pump);
+    r.sender.schedule_pump();
+  }
+  sessions_.dial(now);
+  if (is_due(Timer::hedge)) {
+    timers_.stop(Timer::hedge);
+    cluster_.topology.schedule_review();
+    sessions_.settle(now);
+  }
+  if (is_due(Timer::round)) on_round(now);
+  if (is_due(Timer::gossip)) on_gossip_round(now);
+  if (is_due(Timer::joining)) fetcher_.on_joining_tick(now);
+  if (is_due(Timer::fetches)) fetcher_.on_tick(now);
+  if (is_due(Timer::claims)) leases_.on_claims_tick(now);
+  if (is_due(Timer::leases)) leases_.on_leases_tick(now);
+  if (now.steady >= outbox_.log_due()) outbox_.flush_log_if_due(now, false);
+  if (is_due(Timer::resync)) r.catch_up_client.drop_some_unconfirmed(now);
+  if (is_due(Timer::restoration)) r.restoration.on_tick(now);
+  if (r.restoration.take_dropped()) r.handover_receiver.start_over();
+  if (is_due(Timer::audits)) r.auditor.resume(now);
+  if (is_due(Timer::handover)) r.handover_sender.pump_if_due(now);
+  if (is_due(Timer::protection)) r.handover_receiver.protect_some(now);
+  settle(now);
+  r.sender.pump_all(now);
+  if (is_due(Timer::spares)) {
+    r.spare_sender.pump(now);
+    deciding_.settle(now);
+  }
+  read_reports_.send_if_due();
+  r.backlog.release_streamed(now);
+  sessions_.finish_leaving(now);
+}
+
+void MemberEngine::on_round(Now now) {
+  timers_.set(Timer::round, now.steady + timing::round_interval);
+  sessions_.check_timeouts(now);
+  incarnation_.check_clock(now);
+  replication_.replica.apply_early_watermarks(now);
+  replication_.replica.keep_uncovered(now);
+  store_.set_applied_before(cluster_.freshness.applied_before(now));
+  replication_.backlog.update_acknowledged(now);
+  cluster_.roster.spread_news();
+  replication_.sender.begin_round(now, false);
+  replication_.receiver.on_tick();
+  replication_.transfers.on_tick(now);
+  fetcher_.on_round(now);
+  cluster_.topology.on_tick(now);
+  replication_.catch_up_client.schedule_requests();
+  replication_.catch_up_client.region_source().on_tick(now);
+  if (replication_.restoration.take_released()) replication_.handover_sender.start_over();
+  replication_.handover_sender.schedule();
+  replication_.handover_receiver.schedule();
+  deciding_.on_round();
+  replication_.spare_sender.on_tick();
+  replication_.spare_keeper.schedule();
+  sessions_.settle(now);
+}
+
+void MemberEngine::on_gossip_round(Now now) {
+  timers_.set(Timer::gossip, now.steady + options_.gossip_interval);
+  const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention() - timing::rows_linger;
+  replication_.replica.advance_own(now);
+  cluster_.watermarks.forget_before(horizon);
+  for (const auto& [origin, member] : cluster_.membership.all()) cluster_.watermarks.note_member(origin);
+  cluster_.freshness.on_members_lost(now, cluster_.roster.forget_members(now));
+  // on_round() also updates this time in the store, but on_round() does not run while the node has no links.
+  store_.set_applied_before(cluster_.freshness.applied_before(now));
+  sessions_.connector().forget_addresses(now);
+  replication_.replica.on_gossip_round(now);
+  if (!sessions_.departure().has_begun()) cluster_.roster.renew_self_if_due(now);
+  links_.forget_before(horizon);
+  replication_.auditor.begin_round(now);
+  replication_.catch_up_client.gossip(now);
+}
+
+SteadyMs MemberEngine::deadline() const {
+  if (outbox_.has_for_followers() || store_.follower_rows().has_notices()) return SteadyMs{};
+  // The round timer mainly serves links, so it does not wake a node that has none.
+  const SteadyMs next = links_.empty() ? timers_.next_but(Timer::round) : timers_.next();
+  const SteadyMs dial = sessions_.departure().is_closing() ? SteadyMs::max() : cluster_.dialer.deadline();
+  return std::min({next, outbox_.log_due(), dial});
+}
+
+// -- Other inputs ------------------------------------------------------------------------------------
+
+void MemberEngine::connected(Now now, LinkId link) {
+  if (Link* found = links_.find(link)) sessions_.on_connected(now, *found);
+}
+
+void MemberEngine::bound_to(LinkId link, const Address& local) {
+  if (Link* found = links_.find(link)) found->session.set_local(local);
+}
+
+void MemberEngine::sends_by(LinkId link, const std::string& congestion) {
+  if (Link* found = links_.find(link)) found->session.set_congestion(congestion);
+}
+
+void MemberEngine::disconnected(Now now, LinkId link, const std::string& reason) {
+  if (Link* found = links_.find(link)) sessions_.on_disconnected(now, *found, reason);
+  if (FollowerLinks::Follower* const follower = followers_.find(link)) followers_.close(now, *follower, {});
+  settle(now);
+}
+
+void MemberEngine::refused_credentials(LinkId link) {
+  if (Link* found = links_.find(link)) found->session.on_credentials_refused();
+}
+
+void MemberEngine::heard(Now now, LinkId from) {
+  if (Link* link = links_.find(from)) link->activity.on_bytes(now.steady);
+}
+
+void MemberEngine::garbled(Now now, LinkId from, const std::string& reason) {
+  if (FollowerLinks::Follower* const follower = followers_.find(from))
+    followers_.close(now, *follower, reject(&EngineStats::rejected_garbled, reason));
+  if (Link* link = links_.find(from)) sessions_.reject(now, *link, {&EngineStats::rejected_garbled, reason});
+}
+
+void MemberEngine::sent(Now now, LinkId link, std::size_t bytes) {
+  if (Link* found = links_.find(link)) sessions_.on_sent(now, *found, bytes);
+  if (FollowerLinks::Follower* const follower = followers_.find(link)) {
+    followers_.on_sent(*follower, bytes);
+    serving_.resume(now);
+  }
+}
+
+void MemberEngine::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) {
+  leases_.claim(now, hash, id, reports_taken);
+  if (leases_.awaits_owner(hash)) fetcher_.ask_ahead(now, hash);
+}
+
+void MemberEngine::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result) {
+  fetcher_.end_ahead(hash);
+  leases_.end_claim(now, hash, id, result);
+}
+
+void MemberEngine::leave(Now now, Ms timeout) {
+  if (leave_by_) return;
+  leave_by_ = now.steady + timeout;
+  followers_.stop_serving();
+  settle(now);
+  wake(now);
+}
+
+SavedState MemberEngine::save(Now now) {
+  SavedState saved = replication_.restoration.save(now);
+  // Records that this node holds its whole share of the region's keys, unless it has evicted values. Without
+  // that record, the neighbours offer the share again after the restart.
+  if (!replication_.replica.has_evicted()) saved.share = replication_.handover_receiver.held_share();
+  return saved;
+}
+
+void MemberEngine::cut(Now now, const std::set<std::string>& regions) {
+  cluster_.topology.cut(regions);
+  for (Link* link : links_.each()) {
+    if (link->is_established() && cluster_.topology.is_cut(link->peer().region))
+      sessions_.disconnect(now, *link, "cut off from region " + link->peer().region);
+  }
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,104 @@
+// gossip/member_views.cpp – the read-only queries of a member's engine.
+#include <algorithm>
+
+#include "gossip/member_engine.hpp"
+
+namespace geolru::gossip {
+
+std::vector<MemberView> MemberEngine::members(Now now) const {
+  std::vector<MemberView> views = list_members(now, cluster_.roster.began(), cluster_.roster.own_address());
+  // If clocks are far apart, a membership record can expire here before its member renews it. So linked peers
+  // are listed even without a record.
+  for (const auto& [origin, link] : links_.established()) {
+    const Hello& peer = link->peer();
+    if (links_.with(origin) != link || peer.member_stamp.is_zero()) continue;
+    if (cluster_.membership.find(origin) != nullptr) continue;
+    const auto replaces_peer = [&](const auto& entry) {  // Matches a later incarnation of the peer.
+      return entry.second.name == peer.name && entry.second.region == peer.region;
+    };
+    if (std::ranges::any_of(cluster_.membership.all(), replaces_peer)) continue;
+    views.push_back(
+        view_of(now, {.origin = origin, .began = peer.began, .region = peer.region, .name = peer.name}));
+  }
+  for (MemberView& view : views) {
+    const Link* const link = links_.with(view.origin);
+    if (link == nullptr) continue;
+    view.linked = true;
+    if (link->clock.is_measured()) view.round_trip = link->clock.round_trip();
+    view.congestion = link->session.congestion();
+    view.held_back = replication_.sender.held_back(*link).size();
+    if (const auto offset = link->clock.peer().offset(now.steady, now.wall))
+      view.clock_offset = offset->middle();
+  }
+  return views;
+}
+
+Health MemberEngine::health(Now now) const {
+  Health health = sessions_.health().report(now);
+  followers_.add_to(health, now);
+  health.joining = is_joining(now);
+  health.warm = sessions_.is_warm(now);
+  replication_.restoration.add_to(health, now);
+  deciding_.add_to(health, now);
+  return health;
+}
+
+std::uint64_t MemberEngine::acknowledgements() const {
+  const Replication& r = replication_;
+  return r.receiver.heartbeats() + r.handover_sender.walks() + key_lister_.pages_received();
+}
+
+std::vector<Origin> MemberEngine::owners() const {
+  std::vector<Origin> origins;
+  const crdt::Owners* owners = cluster_.ownership.owners();
+  if (owners == nullptr) return origins;
+  for (const crdt::Owners::Member& member : owners->members()) origins.push_back(member.origin);
+  return origins;
+}
+
+std::vector<Engine::LinkView> MemberEngine::links() const {
+  std::vector<LinkView> views;
+  for (const Link& link : links_) {
+    views.push_back({.id = link.id,
+                     .peer = link.peer().name,
+                     .region = link.peer().region,
+                     .origin = link.peer().origin,
+                     .bytes_in = link.activity.bytes_in(),
+                     .bytes_out = link.activity.bytes_out(),
+                     .unsent = link.window.unsent(),
+                     .live_in = link.streams.in() == Link::In::live,
+                     .live_out = link.streams.out() == Link::Out::live});
+  }
+  return views;
+}
+
+std::string_view MemberEngine::check() const {
+  std::string_view violated;
+  const auto holds = [&](std::string_view problem) {
+    violated = problem;
+    return problem.empty();
+  };
+  for (const Link& link : links_) {
+    if (!holds(replication_.sender.held_back(link).check())) return violated;
+  }
+  const bool holds_all =
+      holds(links_.check()) && holds(links_.origins().check()) && holds(outbox_.check(links_)) &&
+      holds(cluster_.watermarks.check()) && holds(cluster_.membership.check()) &&
+      holds(cluster_.dialer.check()) && holds(replication_.replica.check()) &&
+      holds(replication_.catch_up_client.resync().check()) && holds(replication_.transfers.check()) &&
+      holds(leases_.check()) && holds(fetcher_.check()) && holds(replication_.auditor.check()) &&
+      holds(deciding_.check()) && holds(store_.check());
+  return holds_all ? std::string_view{} : violated;
+}
+
+bool MemberEngine::established(LinkId link) const {
+  const Link* found = links_.find(link);
+  return found != nullptr ? found->is_established() : followers_.find(link) != nullptr;
+}
+
+bool MemberEngine::is_compressed(LinkId link) const {
+  const Link* found = links_.find(link);
+  return found != nullptr && found->session.is_compressed();
+}
+
+}  // namespace geolru::gossip
