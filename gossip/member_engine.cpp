@@ -23,8 +23,9 @@ MemberEngine::MemberEngine(EngineOptions options, crdt::Store& store, Now now)
                leases_,
                replication_.transfers,
                replication_.sender,
-               [this](Now at) { return sessions_.is_joining(at); }},
-      sessions_{*state_, now, cluster_, replication_, leases_, fetcher_},
+               [this](Now at) { return sessions_.is_joining(at); },
+               std::bind_front(&FetchServer::on_region_searched, &fetch_server_)},
+      sessions_{*state_, now, cluster_, replication_, leases_, fetcher_, fetch_server_},
       incarnation_{*state_, now, cluster_, replication_, sessions_},
       serving_{*state_,  store,     replication_.replica, followers_, leases_,
                fetcher_, deciding_, read_reports_,        clear_log_} {
@@ -78,7 +79,7 @@ struct MemberEngine::Dispatch {
   void operator()(const Acknowledgements& message) const {
     s.deciding_.waiters().on_message(now, link, message);
   }
-  void operator()(const Fetch& fetch) const { s.fetcher_.on_fetch(now, link, fetch); }
+  void operator()(const Fetch& fetch) const { s.fetch_server_.on_fetch(now, link, fetch); }
   void operator()(const ReceivedFetched& fetched) const {
     if (fetched.whole) return r.auditor.repair(now, link, fetched.records);
     s.fetcher_.on_fetched(now, link, fetched);
@@ -254,6 +255,7 @@ void MemberEngine::on_round(Now now) {
   replication_.receiver.on_tick();
   replication_.transfers.on_tick(now);
   fetcher_.on_round(now);
+  fetch_server_.on_round();
   cluster_.topology.on_tick(now);
   replication_.catch_up_client.schedule_requests();
   replication_.catch_up_client.region_source().on_tick(now);

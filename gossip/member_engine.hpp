@@ -94,6 +94,8 @@ class MemberEngine final : public Engine, Component {
   Replication replication_;
   Leases leases_;
   Fetcher fetcher_;
+  FetchServer fetch_server_{*state_, replication_.replica, cluster_.ownership, replication_.transfers,
+                            fetcher_};
   Sessions sessions_;
   Incarnation incarnation_;
   Deciding deciding_{*state_, cluster_, replication_, fetcher_, sessions_};

@@ -86,14 +86,14 @@ std::string_view MemberEngine::check() const {
       holds(cluster_.watermarks.check()) && holds(cluster_.membership.check()) &&
       holds(cluster_.dialer.check()) && holds(replication_.replica.check()) &&
       holds(replication_.catch_up_client.resync().check()) && holds(replication_.transfers.check()) &&
-      holds(leases_.check()) && holds(fetcher_.check()) && holds(replication_.auditor.check()) &&
-      holds(deciding_.check()) && holds(store_.check());
+      holds(leases_.check()) && holds(fetcher_.check()) && holds(fetch_server_.check()) &&
+      holds(replication_.auditor.check()) && holds(deciding_.check()) && holds(store_.check());
   return holds_all ? std::string_view{} : violated;
 }
 
 bool MemberEngine::established(LinkId link) const {
   const Link* found = links_.find(link);
-  return found != nullptr ? found->is_established() : followers_.find(link) != nullptr;
+  return found != nullptr ? found->is_established() : followers_.has(link);
 }
 
 bool MemberEngine::is_compressed(LinkId link) const {

@@ -28,6 +28,14 @@ void Fetcher::fetch_from(Now now, const Link& holder, std::span<const crdt::KeyH
   sources_.send_requests(now);
 }
 
+bool Fetcher::search_region(Now now, crdt::KeyHash hash) {
+  if (Fetching* const fetching = find_or_add(now, hash))
+    extend(now, hash, *fetching, within_region, now.steady + options_.fetch_timeout);
+  const auto running = fetching_.find(hash);
+  if (running == fetching_.end() || nearest_source(hash, running->second) != within_region) return false;
+  return running->second.is_for_peer = true;
+}
+
 /// Makes a local caller wait for the fetch of its key, and starts that fetch if necessary.
 void Fetcher::serve(Now now, Waiter waiter) {
   const FetchRequest& request = waiter.request;
@@ -176,7 +184,15 @@ void Fetcher::release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetchi
     if (waiter.radius < nearest) release(now, waiter, false, &fetching);
     return waiter.radius < nearest;
   });
-  answer_requesters(now, hash, fetching);
+  end_region_search(now, hash, fetching);
+}
+
+void Fetcher::end_region_search(Now now, crdt::KeyHash hash, Fetching& fetching) {
+  if (!std::exchange(fetching.is_for_peer, false)) return;
+  const std::optional<crdt::Version> lacked = store_.wanted(hash, now.wall);
+  on_region_searched_(
+      now, hash,
+      lacked && (may_lack_links(now) || has_open_source(now, hash, fetching, within_region, *lacked)));
 }
 
 bool Fetcher::is_chasing(Now now, crdt::KeyHash hash) const {
@@ -227,7 +243,7 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   if (fetching.was_found_afar || std::ranges::any_of(fetching.attempts, has_failed))
     policy_.on_fetch_ended(fetching.question, fetching.was_found_afar);
   for (const Waiter& waiter : fetching.waiters) release(now, waiter, found, &fetching);
-  answer_requesters(now, hash, fetching);
+  end_region_search(now, hash, fetching);
 }
 
 /// Returns true if a peer may still hold the key's value, so that the value must not be reported as lost. For
@@ -269,8 +285,8 @@ void Fetcher::release(Now now, const Waiter& waiter, bool found, Fetching* fetch
   if (request.purpose == FetchRequest::Purpose::background) return;
   crdt::Outgoing record = store_.peek(request.hash).value_or(crdt::Outgoing{});
   if (store_.hides_replicas() && !request.is_for_call) record.block = {};
-  const bool may_wait = now.steady < waiter.give_up_at && early_.size() < limits::fetches_max;
-  if (may_wait && is_joining_(now) && !store_.serves(record, now.wall)) return wait_for_joining(now, waiter);
+  if (joining_.may_wait(now, waiter) && !store_.serves(record, now.wall))
+    return joining_.add(now, waiter, fetching_.contains(request.hash));
   const bool rewrites = request.purpose == FetchRequest::Purpose::rewrite;
   const bool is_unavailable = rewrites && !record.block && may_be_held(now, waiter, fetching);
   if (rewrites && !request.is_for_call) {
@@ -312,19 +328,21 @@ void Fetcher::on_tick(Now now) {
   sources_.send_requests(now);
 }
 
+void Fetcher::on_joining_tick(Now now) {
+  const bool has_joined = !joining_.is_joining(now) && !store_.hides_replicas();
+  for (const Waiter& waiter :
+       joining_.take_due(now, [&](crdt::KeyHash hash) { return fetching_.contains(hash); }))
+    has_joined&& now.steady < waiter.give_up_at ? serve(now, waiter) : release(now, waiter, false);
+  sources_.send_requests(now);
+}
+
 std::string_view Fetcher::check() const {
-  if (std::max(fetching_.size(), early_.size()) > limits::fetches_max) return "fetches are bounded";
+  if (fetching_.size() > limits::fetches_max) return "fetches are bounded";
   if (!fetching_.empty() && !timers_.runs(Timer::fetches)) return "fetches end";
-  if (!early_.empty() && !timers_.runs(Timer::joining)) return "fetches of a joining node end";
-  for (const auto& [id, waiting] : waiting_) {
-    const Link* const link = links_.find(id);
-    if (link == nullptr || !link->window.is_blocked()) return "a request waits only for a full send window";
-  }
-  return {};
+  return joining_.check();
 }
 
 void Fetcher::forget(const Link& gone) {
-  waiting_.erase(gone.id);
   sources_.forget(gone);
   for (auto& [hash, fetching] : fetching_) {
     Fetching::Attempt* const attempt = fetching.find(gone.id);
@@ -357,7 +375,7 @@ void Fetcher::on_fetched(Now now, Link& link, const ReceivedFetched& fetched) {
   for (const crdt::Incoming& record : fetched.records) {
     const crdt::KeyHash hash = record.meta.hash;
     if (!link.is_near()) ++stats_.remote_fetches_found;
-    if (on_vouched(now, link, hash, &record)) continue;
+    if (joining_.on_answer(now, link, hash, &record)) continue;
     const bool was_probed = probes_.on_answer(now, link.id, hash, &record);
     if (Fetching* fetching = mark_answered(link, hash, &record)) {
       take(now, link, record, *fetching);
@@ -369,7 +387,7 @@ void Fetcher::on_fetched(Now now, Link& link, const ReceivedFetched& fetched) {
     }
   }
   for (const crdt::KeyHash hash : fetched.missing) {
-    if (on_vouched(now, link, hash, nullptr)) continue;
+    if (joining_.on_answer(now, link, hash, nullptr)) continue;
     probes_.on_answer(now, link.id, hash, nullptr);
     if (Fetching* fetching = mark_answered(link, hash, nullptr)) request_next(now, hash, *fetching);
   }

@@ -1,22 +1,20 @@
-// gossip/fetch/fetcher.hpp – fetches the values that local readers miss, and answers the fetches of peers.
+// gossip/fetch/fetcher.hpp – fetches the values that this node lacks.
 // Not thread-safe: the engine serialises all calls.
 //
 // A key has at most one fetch, which all its callers share. Each caller has a radius: the distance of the
 // farthest peer for which it waits. The fetch asks the peers within the largest radius. A caller stops
-// waiting as soon as no peer within its own radius can still supply the value. When this node forwards a
-// peer's request, that peer counts as a caller whose radius is this region.
+// waiting as soon as no peer within its own radius can still supply the value.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "gossip/cluster/cluster_state.hpp"
+#include "gossip/fetch/joining_waits.hpp"
 #include "gossip/fetch/leases.hpp"
 #include "gossip/fetch/probes.hpp"
 #include "gossip/fetch/sources.hpp"
@@ -28,17 +26,23 @@ namespace geolru::gossip {
 
 class Fetcher : Component {
  public:
+  /// Called when search_region() can expect no more from the neighbours. `may_be_held` is true if a responsive
+  /// one has not answered.
+  using RegionSearched = std::function<void(Now, crdt::KeyHash, bool may_be_held)>;
+
   /// `is_joining` returns Health::joining.
   Fetcher(Context& context, Replica& replica, const ClusterState& cluster, const Leases& leases,
-          Transfers& transfers, Sender& sender, std::function<bool(Now)> is_joining)
+          Transfers& transfers, Sender& sender, std::function<bool(Now)> is_joining,
+          RegionSearched on_region_searched)
       : Component{context},
         replica_{replica},
         ownership_{cluster.ownership},
         leases_{leases},
         transfers_{transfers},
-        is_joining_{std::move(is_joining)},
+        on_region_searched_{std::move(on_region_searched)},
         sources_{context, replica, cluster, sender},
-        probes_{context, policy_, sources_} {}
+        probes_{context, policy_, sources_},
+        joining_{context, replica, cluster.ownership, sources_, std::move(is_joining)} {}
 
   /// See Engine::fetch().
   void fetch(Now now, std::span<const FetchRequest> requests);
@@ -73,38 +77,26 @@ class Fetcher : Component {
   void on_joining_tick(Now now);
   void on_round(Now now) {
     probes_.expire(now);
-    regaining_.clear();
     std::erase_if(denials_, [&](const auto& each) { return now.steady >= each.second.until; });
   }
   /// Called when a link closes. Fetches that waited only for that link try the next peer at the next tick.
   void forget(const Link& gone);
-
-  /// Answers a peer's request. The keys for which the link's send window has no space wait for resume().
-  void on_fetch(Now now, Link& link, const Fetch& fetch);
-  /// Called when a link's send window has space again.
-  void resume(Now now, Link& link);
+  /// Starts or joins the fetch of a key from the neighbours, for a peer. Returns false if no neighbour is left to
+  /// ask. The caller must then have sources() send the requests.
+  bool search_region(Now now, crdt::KeyHash hash);
+  [[nodiscard]] Sources& sources() { return sources_; }
+  /// Returns true while this node joins or leaves, and so may have no link to some of its neighbours.
+  [[nodiscard]] bool may_lack_links(Now now) const {
+    return joining_.is_joining(now) || leases_.is_leaving();
+  }
 
  private:
-  /// A local caller.
-  struct Waiter {
-    FetchRequest request;
-    SteadyMs give_up_at{};
-    Ms radius{};
-    crdt::Version known = {};  // The key's version when the call began. No older value may be returned.
-    bool is_chasing = false;   // True if this caller awaits a second transfer, as the first was outdated.
-
-    [[nodiscard]] bool only_reads() const { return request.purpose == FetchRequest::Purpose::fetch; }
-  };
+  using Waiter = FetchWaiter;
 
   struct Fetching {
     struct Attempt {
       Source source;
       bool answered = false;
-    };
-    /// A peer in another region that asked for the value, and is answered when this fetch ends.
-    struct Requester {
-      LinkId link{};
-      KeyVersion wanted;
     };
 
     crdt::Version version;  // The wanted version, or zero if this node knows no version of the key.
@@ -124,7 +116,7 @@ class Fetcher : Component {
     SteadyMs hedge_at{};  // When the next peer is tried without waiting for the earlier ones.
     SteadyMs give_up_at{};
     std::vector<Waiter> waiters;  // Invariant: at most limits::fetches_max.
-    std::vector<Requester> requesters;
+    bool is_for_peer = false;     // search_region() wants the value.
 
     [[nodiscard]] Attempt* find(LinkId link) {
       for (Attempt& attempt : attempts) {
@@ -141,38 +133,6 @@ class Fetcher : Component {
     crdt::Version version;
     SteadyMs until{};
     std::vector<Fetching::Attempt> attempts = {};
-  };
-
-  /// A caller that must wait, because this node is still joining and cannot tell whether a key is absent.
-  struct Early {
-    Waiter waiter;
-    bool has_asked = false;
-  };
-  /// A request for a key's current value, sent for one Early caller to a neighbour that has filled its cache.
-  struct Vouching {
-    crdt::KeyHash hash{};
-    std::uint64_t early = 0;  // The caller's key in `early_`.
-  };
-
-  /// A request of a peer.
-  struct PeerRequest {
-    Fetch fetch;
-    bool may_forward = true;  // False once this region has been asked for the value.
-    std::size_t next = 0;     // Index of the first key that has no answer yet.
-    SteadyMs expires_at{};
-
-    [[nodiscard]] bool is_answered() const { return next == fetch.wanted.size(); }
-  };
-
-  /// The requests that wait for space in one link's send window, oldest first.
-  struct Waiting {
-    std::deque<PeerRequest> requests;
-    std::size_t keys = 0;  // Of all requests.
-
-    void pop() {
-      keys -= requests.front().fetch.wanted.size();
-      requests.pop_front();
-    }
   };
 
   void serve(Now now, Waiter waiter);
@@ -193,45 +153,22 @@ class Fetcher : Component {
   void output(const FetchRequest& request, FetchEnded ended);
   [[nodiscard]] Fetching* mark_answered(const Link& link, crdt::KeyHash hash, const crdt::Incoming* record);
   void take(Now now, Link& link, const crdt::Incoming& record, Fetching& fetching);
-
-  void wait_for_joining(Now now, const Waiter& waiter);
-  void ask_to_vouch(Now now, std::uint64_t number, Early& early);
-  [[nodiscard]] const Link* voucher_of(Now now, crdt::KeyHash hash) const;
-  [[nodiscard]] bool on_vouched(Now now, Link& link, crdt::KeyHash hash, const crdt::Incoming* record);
-
-  void accept(Now now, Link& link, PeerRequest request);
-  void answer(Now now, Link& link, PeerRequest& request);
-  [[nodiscard]] std::optional<crdt::Outgoing> value_for(Now now, const KeyVersion& wanted, bool or_newer);
-  [[nodiscard]] std::optional<crdt::Outgoing> record_for_audit(Now now, const KeyVersion& wanted);
-  void regain(Now now, crdt::KeyHash hash);
-  /// Returns true while this node joins or leaves, and so may have no link to some of its neighbours.
-  [[nodiscard]] bool may_lack_links(Now now) const { return is_joining_(now) || leases_.is_leaving(); }
-  [[nodiscard]] bool fetch_for_peer(Now now, Link& link, const KeyVersion& wanted);
-  [[nodiscard]] Fetching* fetch_in_region(Now now, crdt::KeyHash hash);
-  void answer_requesters(Now now, crdt::KeyHash hash, Fetching& fetching);
-  void withhold_denial(Link& link);
+  void end_region_search(Now now, crdt::KeyHash hash, Fetching& fetching);
 
   Replica& replica_;
   const Ownership& ownership_;
   const Leases& leases_;
   Transfers& transfers_;
-  const std::function<bool(Now)> is_joining_;
+  const RegionSearched on_region_searched_;
   ReachPolicy policy_;
   Sources sources_;
   Probes probes_;
+  JoiningWaits joining_;
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.
-  // The callers that wait for this node to join, by sequence number. Invariant: at most limits::fetches_max.
-  std::map<std::uint64_t, Early> early_;
-  std::uint64_t last_early_ = 0;
-  std::map<crdt::KeyHash, Denials> denials_;  // Invariant: at most limits::fetches_max.
-  // The unanswered requests to each neighbour, oldest first. Invariant: at most limits::fetches_max per link.
-  PerLink<std::vector<Vouching>> vouching_{links_};
+  std::map<crdt::KeyHash, Denials> denials_;    // Invariant: at most limits::fetches_max.
   std::vector<FetchEnded> ended_for_calls_;
   // What lost_version() returns for each key. Cleared when full.
   std::map<crdt::KeyHash, crdt::Version> lost_;
-  std::set<crdt::KeyHash> regaining_;  // The keys that regain() has fetched in this heartbeat round.
-  // Peers' requests that wait for room in a link's send window. Invariant: no queue is empty.
-  std::map<LinkId, Waiting> waiting_;
 };
 
 }  // namespace geolru::gossip

@@ -50,6 +50,7 @@ class FollowerLinks : Component {
   /// Returns the follower on a link, or null if there is none or its link is closed. The pointer stays valid
   /// until take_closed() removes the follower.
   [[nodiscard]] Follower* find(LinkId link);
+  [[nodiscard]] bool has(LinkId link) const { return followers_.contains(link); }
   void on_attach(Follower& follower, Hlc floor);
   void on_noticed(Follower& follower, std::uint64_t epoch);
   void on_sent(Follower& follower, std::size_t bytes);

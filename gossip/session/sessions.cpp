@@ -91,7 +91,7 @@ void Sessions::resume(Now now, Link& link) {
   replication_.transfers.send_chunks(now, link);
   replication_.transfers.resume(now, link);
   replication_.sender.pump(now, link);
-  fetcher_.resume(now, link);  // After the stream, so that a burst of fetches cannot hold up invalidations.
+  fetch_server_.resume(now, link);  // After the stream, so that fetches cannot hold up invalidations.
 }
 
 void Sessions::check_timeouts(Now now) {
@@ -140,6 +140,7 @@ void Sessions::close_link(Now now, Link& link, Ended ended) {
 void Sessions::forget_link(Now now, Link& link, Ended ended) {
   replication_.sender.forget(link);
   fetcher_.forget(link);
+  fetch_server_.forget(link);
   leases_.forget(link.id);
   replication_.transfers.forget(link);
   outbox_.forget(link);

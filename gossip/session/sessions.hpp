@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "gossip/fetch/fetcher.hpp"
+#include "gossip/fetch/fetch_server.hpp"
 #include "gossip/replication/replication.hpp"
 #include "gossip/session/connector.hpp"
 #include "gossip/session/departure.hpp"
@@ -19,12 +19,13 @@ namespace geolru::gossip {
 class Sessions : Component {
  public:
   Sessions(Context& context, Now now, ClusterState& cluster, Replication& replication, Leases& leases,
-           Fetcher& fetcher)
+           Fetcher& fetcher, FetchServer& fetch_server)
       : Component{context},
         cluster_{cluster},
         replication_{replication},
         leases_{leases},
         fetcher_{fetcher},
+        fetch_server_{fetch_server},
         connector_{
             context, now, cluster.membership, cluster.dialer, cluster.topology, cluster.origin_evictor},
         departure_{context, cluster.membership, cluster.origin_evictor, cluster.dialer},
@@ -76,7 +77,9 @@ class Sessions : Component {
 
   [[nodiscard]] Connector& connector() { return connector_; }
   [[nodiscard]] Departure& departure() { return departure_; }
+  [[nodiscard]] const Departure& departure() const { return departure_; }
   [[nodiscard]] HealthMonitor& health() { return health_; }
+  [[nodiscard]] const HealthMonitor& health() const { return health_; }
 
  private:
   /// Describes how a link ended. After a refused handshake, the next dial waits much longer.
@@ -100,6 +103,7 @@ class Sessions : Component {
   Replication& replication_;
   Leases& leases_;
   Fetcher& fetcher_;
+  FetchServer& fetch_server_;
   Connector connector_;
   Departure departure_;
   HealthMonitor health_;

@@ -1,19 +1,17 @@
-// gossip/fetch/fetcher_answers.cpp – the half of Fetcher that answers the fetches of peers.
-#include <algorithm>
-#include <utility>
+#include "gossip/fetch/fetch_server.hpp"
 
-#include "gossip/fetch/fetcher.hpp"
+#include <utility>
 
 namespace geolru::gossip {
 
-void Fetcher::on_fetch(Now now, Link& link, const Fetch& fetch) {
+void FetchServer::on_fetch(Now now, Link& link, const Fetch& fetch) {
   accept(now, link, {.fetch = fetch});
-  sources_.send_requests(now);
+  fetcher_.sources().send_requests(now);
 }
 
 /// Answers a request as far as the send window allows, and queues the rest. A correct peer waits for at most
 /// `fetches_max` keys, so it has given up the oldest requests of a longer queue, and these are dropped.
-void Fetcher::accept(Now now, Link& link, PeerRequest request) {
+void FetchServer::accept(Now now, Link& link, PeerRequest request) {
   request.expires_at = now.steady + options_.fetch_timeout;
   if (!waiting_.contains(link.id)) answer(now, link, request);
   if (request.is_answered()) return;
@@ -23,7 +21,7 @@ void Fetcher::accept(Now now, Link& link, PeerRequest request) {
   while (waiting.keys > limits::fetches_max && waiting.requests.size() > 1) waiting.pop();
 }
 
-void Fetcher::resume(Now now, Link& link) {
+void FetchServer::resume(Now now, Link& link) {
   const auto found = waiting_.find(link.id);
   if (found == waiting_.end()) return;
   Waiting& waiting = found->second;
@@ -32,12 +30,12 @@ void Fetcher::resume(Now now, Link& link) {
     if (!waiting.requests.front().is_answered()) break;
   }
   if (waiting.requests.empty()) waiting_.erase(found);
-  sources_.send_requests(now);
+  fetcher_.sources().send_requests(now);
 }
 
 /// Answers the keys of a request until the send window is full. An expired request gets no values, since its
 /// reader has probably stopped waiting and the link is congested.
-void Fetcher::answer(Now now, Link& link, PeerRequest& request) {
+void FetchServer::answer(Now now, Link& link, PeerRequest& request) {
   const Fetch& fetch = request.fetch;
   const bool is_expired = now.steady > request.expires_at;
   const bool may_forward = request.may_forward && fetch.or_newer && !is_expired;
@@ -62,7 +60,7 @@ void Fetcher::answer(Now now, Link& link, PeerRequest& request) {
   }
 }
 
-std::optional<crdt::Outgoing> Fetcher::value_for(Now now, const KeyVersion& wanted, bool or_newer) {
+std::optional<crdt::Outgoing> FetchServer::value_for(Now now, const KeyVersion& wanted, bool or_newer) {
   auto held = replica_.give(now, wanted.hash);
   if (!held) return std::nullopt;
   const crdt::Version version = held->meta.version();
@@ -71,7 +69,7 @@ std::optional<crdt::Outgoing> Fetcher::value_for(Now now, const KeyVersion& want
 }
 
 /// Returns the record of exactly the wanted version, to repair a peer. Omits a value that reads may not see.
-std::optional<crdt::Outgoing> Fetcher::record_for_audit(Now now, const KeyVersion& wanted) {
+std::optional<crdt::Outgoing> FetchServer::record_for_audit(Now now, const KeyVersion& wanted) {
   auto held = replica_.show(wanted.hash);
   if (!held || held->meta.version() != wanted.version) return std::nullopt;
   if (!store_.serves(*held, now.wall)) held->block = {};
@@ -81,53 +79,45 @@ std::optional<crdt::Outgoing> Fetcher::record_for_audit(Now now, const KeyVersio
 /// Called when a neighbour asks for a value that this node lacks. If this node owns the key and has had it,
 /// fetches the value for later requests. It does so once per key and heartbeat round. Otherwise two owners of
 /// a lost value would ask each other for ever, because each request starts the other's next fetch.
-void Fetcher::regain(Now now, crdt::KeyHash hash) {
+void FetchServer::regain(Now now, crdt::KeyHash hash) {
   const crdt::Owners* const owners = ownership_.owners();
   if (!owners || regaining_.size() >= limits::fetches_max) return;
   const auto known = store_.wanted(hash, now.wall);
   const bool was_here = known && (*known != crdt::Version{} || store_.has_trace(hash));
-  if (was_here && owners->owns(hash) && regaining_.insert(hash).second)
-    static_cast<void>(fetch_in_region(now, hash));
+  if (was_here && owners->owns(hash) && regaining_.insert(hash).second) fetcher_.search_region(now, hash);
 }
 
 /// Called when a peer asks for a value that this node lacks. Returns false if the peer is to be told so now,
 /// as a neighbour always is: it can ask the other nodes itself. For a peer in another region, fetches the
 /// value from this region, and answers when that fetch ends.
-bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
+bool FetchServer::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
   if (options_.copies == 0 || replica_.is_quarantined()) return false;
   if (link.is_near()) {
     regain(now, wanted.hash);
     return false;
   }
   const bool has_neighbours = links_.any_established([](const Link& each) { return each.is_near(); });
-  Fetching* const fetching = has_neighbours ? fetch_in_region(now, wanted.hash) : nullptr;
-  if (fetching == nullptr || nearest_source(wanted.hash, *fetching) != within_region) {
-    const bool is_open = may_lack_links(now) || sources_.has_stalled_neighbour(now);
+  if (!has_neighbours || !fetcher_.search_region(now, wanted.hash)) {
+    const bool is_open = fetcher_.may_lack_links(now) || fetcher_.sources().has_stalled_neighbour(now);
     if (is_open) withhold_denial(link);
     return is_open;
   }
-  std::erase_if(fetching->requesters, [&](const Fetching::Requester& each) { return each.link == link.id; });
-  fetching->requesters.push_back({.link = link.id, .wanted = wanted});
+  auto& requesters = requesters_[wanted.hash];
+  std::erase_if(requesters, [&](const auto& each) { return each.first == link.id; });
+  requesters.emplace_back(link.id, wanted);
   return true;
 }
 
-/// Starts or joins the fetch of a key. Returns null if it has ended at once, for lack of peers.
-Fetcher::Fetching* Fetcher::fetch_in_region(Now now, crdt::KeyHash hash) {
-  if (Fetching* const fetching = find_or_add(now, hash))
-    extend(now, hash, *fetching, within_region, now.steady + options_.fetch_timeout);
-  const auto running = fetching_.find(hash);
-  return running == fetching_.end() ? nullptr : &running->second;
-}
-
-void Fetcher::answer_requesters(Now now, crdt::KeyHash hash, Fetching& fetching) {
-  for (const Fetching::Requester& requester : std::exchange(fetching.requesters, {})) {
-    Link* const link = links_.find(requester.link);
+void FetchServer::on_region_searched(Now now, crdt::KeyHash hash, bool may_be_held) {
+  const auto requesters = requesters_.extract(hash);
+  if (requesters.empty()) return;
+  for (const auto& [id, wanted] : requesters.mapped()) {
+    Link* const link = links_.find(id);
     if (link == nullptr) continue;
-    const std::optional<crdt::Version> lacked = store_.wanted(hash, now.wall);
-    if (lacked && (may_lack_links(now) || has_open_source(now, hash, fetching, within_region, *lacked))) {
+    if (may_be_held) {
       withhold_denial(*link);
     } else {
-      accept(now, *link, {.fetch = {.wanted = {requester.wanted}, .or_newer = true}, .may_forward = false});
+      accept(now, *link, {.fetch = {.wanted = {wanted}, .or_newer = true}, .may_forward = false});
     }
   }
 }
@@ -135,8 +125,16 @@ void Fetcher::answer_requesters(Now now, crdt::KeyHash hash, Fetching& fetching)
 /// Sends an empty message instead of telling a distant peer that this region lacks a value. Used when a
 /// silent neighbour may hold the value, because a denial would make the peer's atomic calls treat the key as
 /// absent. The empty message shows that this node is responsive, so the peer still asks it for other keys.
-void Fetcher::withhold_denial(Link& link) {
+void FetchServer::withhold_denial(Link& link) {
   if (outbox_.can_send(link, Priority::data)) outbox_.send(link, Fetched{});
+}
+
+std::string_view FetchServer::check() const {
+  for (const auto& [id, waiting] : waiting_) {
+    const Link* const link = links_.find(id);
+    if (link == nullptr || !link->window.is_blocked()) return "a request waits only for a full send window";
+  }
+  return {};
 }
 
 }  // namespace geolru::gossip

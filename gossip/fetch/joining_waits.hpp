@@ -1,0 +1,76 @@
+// gossip/fetch/joining_waits.hpp – holds the callers that miss a key while this node is joining. Not
+// thread-safe: the engine serialises all calls.
+//
+// A joining node cannot know that a key is absent, so its callers wait. The node may also hide the values
+// that it has copied, because a confirmed write may have replaced them. It then asks a warm neighbour, which
+// has all confirmed writes, to "vouch" for the key by sending the current value. Callers never share a
+// request, because an earlier request could miss a write that was confirmed before the later call began.
+#pragma once
+
+#include <functional>
+
+#include "gossip/fetch/sources.hpp"
+
+namespace geolru::gossip {
+
+/// A local caller of a fetch.
+struct FetchWaiter {
+  FetchRequest request;
+  SteadyMs give_up_at{};
+  Ms radius{};
+  crdt::Version known = {};  ///< The key's version when the call began. No older value may be returned.
+  bool is_chasing = false;   ///< True if this caller awaits a second transfer, as the first was outdated.
+
+  [[nodiscard]] bool only_reads() const { return request.purpose == FetchRequest::Purpose::fetch; }
+};
+
+class JoiningWaits : Component {
+ public:
+  JoiningWaits(Context& context, Replica& replica, const Ownership& ownership, Sources& sources,
+               std::function<bool(Now)> is_joining)
+      : Component{context},
+        replica_{replica},
+        ownership_{ownership},
+        sources_{sources},
+        is_joining_{std::move(is_joining)} {}
+
+  [[nodiscard]] bool is_joining(Now now) const { return is_joining_(now); }
+  [[nodiscard]] bool may_wait(Now now, const FetchWaiter& waiter) const {
+    return now.steady < waiter.give_up_at && early_.size() < limits::fetches_max && is_joining(now);
+  }
+  /// No neighbour is asked for a key while it `is_fetched`, because the two answers could not be told apart.
+  void add(Now now, const FetchWaiter& waiter, bool is_fetched);
+  /// Called at Timer::joining. Removes and returns the callers that need not or may not wait any longer.
+  [[nodiscard]] std::vector<FetchWaiter> take_due(Now now,
+                                                  const std::function<bool(crdt::KeyHash)>& is_fetched);
+  /// Handles a neighbour's answer, and returns false if that neighbour was not asked to vouch for the key.
+  /// `record` is null if the neighbour lacks the value.
+  [[nodiscard]] bool on_answer(Now now, Link& link, crdt::KeyHash hash, const crdt::Incoming* record);
+  [[nodiscard]] std::string_view check() const {
+    return early_.empty() || timers_.runs(Timer::joining) ? "" : "fetches of a joining node end";
+  }
+
+ private:
+  struct Early {
+    FetchWaiter waiter;
+    bool has_asked = false;
+  };
+  struct Vouching {
+    crdt::KeyHash hash{};
+    std::uint64_t early = 0;  // The caller's key in `early_`.
+  };
+
+  void wait(Now now, std::uint64_t number, Early& early, bool is_fetched);
+  [[nodiscard]] const Link* voucher_of(Now now, crdt::KeyHash hash) const;
+
+  Replica& replica_;
+  const Ownership& ownership_;
+  Sources& sources_;
+  const std::function<bool(Now)> is_joining_;
+  std::map<std::uint64_t, Early> early_;  // By sequence number. Invariant: at most limits::fetches_max.
+  std::uint64_t last_early_ = 0;
+  // The unanswered requests to each neighbour, oldest first. Invariant: at most limits::fetches_max per link.
+  PerLink<std::vector<Vouching>> vouching_{links_};
+};
+
+}  // namespace geolru::gossip
