@@ -5,6 +5,7 @@
 
 #include <geolru/cache.hpp>
 
+#include "lib/atomic/running.hpp"
 #include "lib/cache_impl.hpp"
 
 namespace geolru {
@@ -82,6 +83,31 @@ void Cache::Impl::load_async(AsyncCalls::Load&& load, bool* hit, Done done) {
   if (due) async.refresh(*std::move(due), std::move(load.source), std::move(load.options));
   deliver(done,
           LoadReport{.outcome = outcome, .value = std::move(value), .is_verification = is_verification});
+}
+
+void Cache::Impl::write_async(const gossip::CallRequest& request, const gossip::Errand& errand,
+                              WriteCallback done) {
+  const std::optional<crdt::Stamp> write = role().try_write(request.operation, errand);
+  auto finish = [write, then = std::move(done)](const auto& result) {
+    if constexpr (requires { result.stamp; }) return deliver(then, token_of(result.stamp));
+    deliver(then, token_of(*write));
+  };
+  if (!write) return run_async<Writing>(async.callbacks(), *this, std::move(finish), request, errand);
+  confirms_writes ? run_async<Awaiting>(async.callbacks(), *this, std::move(finish), gossip::Wait{*write})
+                  : finish(true);
+}
+
+void Cache::set_async(std::string_view key, std::string_view value, WriteCallback done, SetOptions options) {
+  check_key(key);
+  check_value(value);
+  impl().policy.check(options);
+  impl().write_async(impl().set_request(key, value, options), gossip::errand::Set{}, std::move(done));
+}
+
+void Cache::erase_async(std::string_view key, WriteCallback done) {
+  check_key(key);
+  impl().write_async({impl().next_id(), {.key = key}, {.confirms = impl().confirms_writes}},
+                     gossip::errand::Erase{{impl().store.hash(key)}}, std::move(done));
 }
 
 }  // namespace geolru

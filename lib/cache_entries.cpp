@@ -13,10 +13,8 @@ std::optional<FetchedEntry> Cache::Impl::to_entry(crdt::BlockRef block) {
   if (!block || block->is_absent()) return std::nullopt;
   using SystemTime = std::chrono::system_clock::time_point;
   const crdt::WallMs expires = block->fresh_until();
-  const crdt::WallMs now = std::max(store.clock().now(clock.now()), block->as_of().ms());
-  // The entry was fresh when it was read, so some of its TTL is reported as left.
   FetchedEntry entry{.value = Value{*block, block->value()},
-                     .ttl = std::max(expires - now, crdt::Ms{1}),
+                     .ttl = held.ttl_of(*block),
                      .written = SystemTime{block->as_of().ms().time_since_epoch()},
                      .expires = SystemTime{expires.time_since_epoch()}};
   for (const crdt::Tag tag : block->attributes().tags())
@@ -35,8 +33,8 @@ std::optional<FetchedEntry> Cache::fetch_entry(std::string_view key, FetchOption
   Impl& cache = impl();
   crdt::BlockRef block = cache.store.get(key, cache.clock.now());
   std::optional<Value> value;
-  const Miss miss{.key = key, .value = &value, .options = options, .block = &block};
-  if (!block) cache.loader.fetch({&miss, 1});
+  const Miss miss{.key = key, .value = &value, .options = options, .block = &block, .takes_hash = true};
+  if (!block) fetch_blocking(cache, {&miss, 1});
   return cache.to_entry(std::move(block));
 }
 
@@ -50,7 +48,8 @@ void Cache::fetch_entries_async(std::span<const EntryRequest> requests, FetchEnt
     const auto& [key, options] = requests[i];
     blocks[i] = cache.store.get(key, now);
     if (!blocks[i])
-      misses.push_back({.key = key, .value = &values[i], .options = options, .block = &blocks[i]});
+      misses.push_back(
+          {.key = key, .value = &values[i], .options = options, .block = &blocks[i], .takes_hash = true});
   }
   // Moving the vectors keeps their elements in place, so the misses stay valid.
   auto report = [&cache, found = std::move(blocks),
@@ -67,23 +66,11 @@ void Cache::fetch_entries_async(std::span<const EntryRequest> requests, FetchEnt
 
 KeyPresence Cache::presence(std::string_view key) const {
   Impl& cache = impl();
-  const auto is_held = [&] { return static_cast<bool>(cache.store.get_unused(key, cache.clock.now())); };
-  if (is_held()) return KeyPresence::held;
-  if (cache.peers.follows()) return KeyPresence::unknown;
-  if (!cache.peers.has_any()) return KeyPresence::absent;
-  const std::optional<crdt::Version> wanted = cache.store.wanted(cache.store.hash(key), cache.clock.now());
-  if (wanted && *wanted != crdt::Version{}) return KeyPresence::elsewhere;
-  if (is_held()) return KeyPresence::held;  // The value arrived between the two look-ups.
-  return wanted || cache.loop.is_joining() ? KeyPresence::unknown : KeyPresence::absent;
+  return cache.store.get_unused(key, cache.clock.now()) ? KeyPresence::held : cache.role().presence(key);
 }
 
 bool Cache::is_current(const FetchedEntry& entry) const {
-  // A follower node may get no invalidation for a key that it no longer stores. It therefore cannot know
-  // whether such an entry is current, and returns false.
-  if (entry.block && impl().peers.follows() &&
-      !impl().store.get_unused(entry.block->key(), impl().clock.now()))
-    return false;
-  return entry.block && impl().values.is_latest(*entry.block);
+  return entry.block && impl().role().is_current(*entry.block);
 }
 
 bool Cache::predates_erase(std::string_view key, std::string_view tag) const {

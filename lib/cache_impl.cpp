@@ -23,7 +23,7 @@ std::function<crdt::Ms()> elapsed_by(const std::shared_ptr<ManualClock>& clock) 
   return [clock] { return clock->elapsed(); };
 }
 
-Loader::LoadOne to_load_one(decltype(Options::loader) loader) {
+LoadOne to_load_one(decltype(Options::loader) loader) {
   if (!loader) return nullptr;
   return [load = std::move(loader)](std::string_view key) { return detail::to_loaded(load(key)); };
 }
@@ -31,37 +31,14 @@ Loader::LoadOne to_load_one(decltype(Options::loader) loader) {
 }  // namespace
 
 Cache::Impl::Impl(Setup&& setup, Options&& options)
-    : replicated{setup.store.replicated},
+    : Core{options, setup.store, setup.origin, loop, draw_unique()},
       verifies_gets{options.loader && options.verify_share != 0},
-      region{std::move(options.region)},
       default_loader{to_load_one(std::move(options.loader))},
       name{setup.loop.engine.name},
       snapshot_dir{options},
       clock{replicated && !options.follow ? gossip::WallTime::Follows::the_system_clock
                                           : gossip::WallTime::Follows::nothing,
             setup.store.max_drift, elapsed_by(options.clock)},
-      store{setup.store, setup.origin},
-      policy{options, store, draw_unique()},
-      peers{store,
-            clock,
-            loop,
-            {.fetch_timeout = options.follow
-                                  ? 2 * crdt::limits::fetch_timeout_max  // The member times out first.
-                              : replicated ? options.fetch_timeout
-                                           : crdt::Ms::zero(),
-             .load_wait = options.load_wait,
-             .reach = options.reach,
-             .follows = options.follow,
-             .serves_followers = options.serve_followers,
-             .shared_fetch_wait = replicated ? options.fetch_timeout : crdt::Ms::zero()}},
-      loader{{store, clock, throttle, policy, peers, atomic_calls,
-              [this](const crdt::Written& written) { wrote(written); },
-              [this](std::string_view key) { return to_string(why(key)); }},
-             loop},
-      atomic_calls{{store, clock, loop, throttle, policy, peers, region,
-                    [this](const crdt::Written& written) { wrote(written); }},
-                   options},
-      confirms_writes{replicated && options.confirm_writes},
       loop{with_restore(std::move(setup.loop)), store, clock} {
   if (options.log) {
     for (std::string& line : start_warnings(store.options().capacity_bytes, cgroup_memory_limit()))
@@ -70,10 +47,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
   log_snapshot_lines();
   if (!replicated) return;
   loop.on_progress([this] { note_progress(); });
-  loop.on_fetch_ended([this](const gossip::FetchEnded& ended) { peers.on_fetch_ended(ended); });
-  loop.on_claimed([this](const gossip::Claimed& claimed) { peers.on_claimed(claimed); });
-  loop.on_decision([this](const gossip::Decision& decision) { atomic_calls.on_decision(decision); });
-  loop.on_confirmed([this](const gossip::Confirmed& result) { atomic_calls.on_confirmed(result); });
+  loop.on_answer([this](const gossip::Output& output) { answer(output); });
 }
 
 /// The snapshot is loaded, and so deleted, only after the port is bound. A start that fails then loses
@@ -85,7 +59,7 @@ gossip::LoopOptions Cache::Impl::with_restore(gossip::LoopOptions options) {
   return options;
 }
 
-/// Must be called after `closed` is set. A write that does not see the flag then precedes the closing stamp,
+/// Must be called after close_calls(). A write that does not see is_closed() then precedes the closing stamp,
 /// and is in the snapshot. Every other write calls `keep_up`, which removes the snapshot.
 void Cache::Impl::save_snapshot() {
   if (!snapshot_dir.is_open()) return;
@@ -115,13 +89,9 @@ void Cache::Impl::keep_up() {
 void Cache::Impl::close() {
   {
     const crdt::Lock lock{close_mutex};
-    if (!closed.load(std::memory_order_relaxed)) {
+    if (!is_closed()) {
       loop.close(flush_for);
-      // Loads are normally backdated so that they lose to remote writes in transit. None can arrive now.
-      store.set_applied_before({});
-      closed.store(true, std::memory_order_release);
-      peers.close();
-      atomic_calls.close();
+      close_calls();
       note_progress();
       save_snapshot();
     }

@@ -1,5 +1,5 @@
 // lib/cache_read.cpp – the reading calls of a Cache. A hit is handled in this file alone, so that the
-// compiler can inline all of it. Misses go to the Loader.
+// compiler can inline all of it. Misses go to lib/load.
 #include <algorithm>
 #include <array>
 
@@ -24,7 +24,7 @@ constexpr crdt::Ms coarse_lag_max{50};
 
 [[gnu::noinline]] const crdt::Block* Cache::Impl::check_expiry(const crdt::Block& hit) {
   if (!hit.is_hash() && hit.fresh_until() > clock.now()) return &hit;
-  loader.counts().revoke_hit();
+  counts.revoke_hit();
   return nullptr;
 }
 
@@ -41,7 +41,7 @@ std::optional<Value> Cache::Impl::find(std::string_view key, std::optional<Refre
   const crdt::Block* block = find_block(reading, key);
   if (block == nullptr) return std::nullopt;
   if (block->has_attributes() && due != nullptr) [[unlikely]] {
-    if (auto attempt = loader.try_refresh(*block)) due->emplace(*std::move(attempt));
+    if (auto attempt = try_refresh(*block)) due->emplace(*std::move(attempt));
   }
   return std::optional<Value>{std::in_place, *block, block->value()};
 }
@@ -89,19 +89,18 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
 
 [[gnu::noinline]] void Cache::Impl::refresh_if_due(const crdt::Block& hit) {
   if (!default_loader) return;
-  if (auto attempt = loader.try_refresh(hit)) async.refresh(*std::move(attempt), default_loader);
+  if (auto attempt = try_refresh(hit)) async.refresh(*std::move(attempt), default_loader);
 }
 
 [[gnu::noinline]] void Cache::Impl::verify_if_due(std::string_view key) {
-  if (auto attempt = loader.try_verify(key, policy.verify_share()))
+  if (auto attempt = try_verify(key, policy.verify_share()))
     async.refresh(*std::move(attempt), default_loader);
 }
 
 [[gnu::noinline]] void Cache::Impl::note_if_verified(std::string_view key, const SetOptions& options,
                                                      std::optional<Refreshes::Attempt>& due) {
   if (due) return;
-  if (auto attempt = loader.try_verify(key, policy.verify_share_of(options)))
-    due.emplace(*std::move(attempt));
+  if (auto attempt = try_verify(key, policy.verify_share_of(options))) due.emplace(*std::move(attempt));
 }
 
 [[gnu::noinline]] std::optional<Value> Cache::Impl::get_missed(std::string_view key) {
@@ -109,12 +108,11 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
   if (default_loader) {
     check_key(key);
     verify_if_due(key);
-    loader.load({key, &value}, default_loader, {});
-  } else if (peers.follows()) {
-    const Miss miss{.key = key, .value = &value, .is_look = true};
-    loader.fetch({&miss, 1});
+    if (auto due = load_blocking(*this, {key, &value}, default_loader, {}))
+      async.refresh(*std::move(due), default_loader);
   } else {
-    peers.fetch_in_background(key);
+    Miss miss{key, &value};
+    role().look({&miss, 1});
   }
   return value;
 }
@@ -155,7 +153,8 @@ bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool& hit, con
       },
       [&] {
         hit = false;
-        if (before_wait != nullptr && (impl().peers.follows() || impl().default_loader)) (*before_wait)(key);
+        if (before_wait != nullptr && (impl().role().has_member() || impl().default_loader))
+          (*before_wait)(key);
         const std::optional<Value> loaded = impl().get_missed(key);
         if (loaded) reader(loaded->view());
         return loaded.has_value();
@@ -187,18 +186,17 @@ std::optional<Value> Cache::look_up(std::string_view key, bool& hit, FetchOption
   std::optional<Value> value = cache.find(key);
   hit = value.has_value();
   const Miss miss{.key = key, .value = &value, .options = options};
-  if (!hit) cache.loader.fetch({&miss, 1});
+  if (!hit) fetch_blocking(cache, {&miss, 1});
   return value;
 }
 
 std::vector<std::optional<Value>> Cache::look_up_many(std::span<const std::string_view> keys, Reading reading,
                                                       std::vector<bool>* hits, FetchOptions options) {
   Impl& cache = impl();
-  if (reading == Reading::fetch || (cache.peers.follows() && !cache.default_loader)) {
+  if (reading == Reading::fetch || !cache.default_loader) {
     std::vector<std::optional<Value>> values = cache.find_many(keys, hits);
     std::vector<Miss> misses = misses_among(keys, values, options);
-    for (Miss& miss : misses) miss.is_look = reading == Reading::get;
-    cache.loader.fetch(misses);
+    reading == Reading::fetch ? fetch_blocking(cache, misses) : cache.role().look(misses);
     return values;
   }
   std::vector<std::optional<Value>> values =
@@ -219,13 +217,12 @@ std::optional<Value> Cache::load(std::string_view key, LoaderRef loader, const S
   if (hit != nullptr) *hit = value.has_value();
   if (cache.policy.may_verify(options) && rejected == nullptr) [[unlikely]]
     cache.note_if_verified(key, options, due);
-  if (due) {
-    cache.loader.refresh({{key, &value}, *std::move(due)}, loader, options);
-    return value;
+  if (!value && !due) {
+    check_key(key);
+    if (auto found = load_blocking(cache, {key, &value, rejected}, loader, options))
+      due.emplace(*std::move(found));
   }
-  if (value) return value;
-  check_key(key);
-  cache.loader.load({key, &value, rejected}, loader, options);
+  if (due) load_blocking(cache, {key, &value, rejected}, loader, options, std::move(due));
   return value;
 }
 
@@ -238,19 +235,19 @@ std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_v
   const double verify_share = cache.policy.verify_share_of(options);
   std::vector<DueHit> due;
   const auto note_if_due = [&](const Miss& place, const crdt::Block& hit) {
-    if (auto attempt = cache.loader.try_refresh(hit)) due.push_back({place, *std::move(attempt)});
+    if (auto attempt = cache.try_refresh(hit)) due.push_back({place, *std::move(attempt)});
   };
   auto values = rejected.empty() ? cache.find_many(keys, hits, note_if_due)
                                  : std::vector<std::optional<Value>>(keys.size());
   for (std::size_t i = 0; i < keys.size() && verify_share != 0 && rejected.empty(); ++i) {
-    if (auto attempt = cache.loader.try_verify(keys[i], verify_share))
+    if (auto attempt = cache.try_verify(keys[i], verify_share))
       due.push_back({{keys[i], &values[i]}, *std::move(attempt)});
   }
-  cache.loader.load_many(misses_among(keys, values, {.reach = options.reach}, rejected), std::move(due),
-                         loader, options);
+  load_many_blocking(cache, misses_among(keys, values, {.reach = options.reach}, rejected), std::move(due),
+                     loader, options);
   return values;
 }
 
-void Cache::note_decode_miss(bool was_hit) { impl().loader.counts().note_decode_miss(was_hit); }
+void Cache::note_decode_miss(bool was_hit) { impl().counts.note_decode_miss(was_hit); }
 
 }  // namespace geolru

@@ -32,7 +32,7 @@ bool Cache::Impl::wait_for_engine(const std::function<bool(gossip::Engine&, goss
   using Steady = std::chrono::steady_clock;
   constexpr std::chrono::milliseconds check_interval{100};
   const Steady::time_point deadline = Steady::now() + std::clamp(timeout, crdt::Ms::zero(), wait_max);
-  while (!closed.load(std::memory_order_acquire)) {
+  while (!is_closed()) {
     std::uint64_t seen = 0;
     {
       const crdt::Lock lock{progress_mutex};
@@ -53,8 +53,7 @@ bool Cache::Impl::wait_for_engine(const std::function<bool(gossip::Engine&, goss
 bool Cache::wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   if ((wanted.regions == 0 && wanted.neighbours == 0) || token == WriteToken{}) return true;
-  return cache.replicated &&
-         run_blocking<Awaiting>(cache.atomic_calls, wait_for(Impl::stamp_of(token), wanted, timeout));
+  return cache.replicated && run_blocking<Awaiting>(cache, wait_for(Impl::stamp_of(token), wanted, timeout));
 }
 
 void Cache::wait_async(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout,
@@ -62,7 +61,7 @@ void Cache::wait_async(WriteToken token, WaitFor wanted, std::chrono::millisecon
   Impl& cache = impl();
   if (wanted.regions == 0 && wanted.neighbours == 0) return deliver(done, true);
   auto finish = [then = std::move(done)](bool has_arrived) { deliver(then, has_arrived); };
-  run_async<Awaiting>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
+  run_async<Awaiting>(cache.async.callbacks(), cache, std::move(finish),
                       wait_for(Impl::stamp_of(token), wanted, timeout));
 }
 
@@ -74,11 +73,11 @@ bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   const crdt::Stamp write = Impl::stamp_of(token);
   if (token == WriteToken{} || write.origin == cache.store.self())
-    return token == WriteToken{} || !cache.peers.follows();
+    return token == WriteToken{} || !cache.role().has_member();
   if (!cache.replicated) return false;
   gossip::Wait wait = wait_for(write, {}, timeout);
   wait.goal = gossip::Wait::Goal::applied;
-  if (run_blocking<Awaiting>(cache.atomic_calls, wait)) return true;
+  if (run_blocking<Awaiting>(cache, wait)) return true;
   // A closed cache waits for nothing, but still knows what it has applied.
   bool has_applied = false;
   cache.loop.with_engine(
@@ -88,7 +87,7 @@ bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
 
 bool Cache::drain(std::chrono::milliseconds timeout) {
   Impl& cache = impl();
-  if (!cache.replicated || cache.closed.load(std::memory_order_acquire)) return true;
+  if (!cache.replicated || cache.is_closed()) return true;
   cache.loop.with_engine([](gossip::Engine& engine, gossip::Now now) { engine.drain(now); });
   const auto is_drained = [](const gossip::Engine& engine, gossip::Now) { return engine.is_drained(); };
   return cache.wait_for_engine(is_drained, timeout);
@@ -97,8 +96,7 @@ bool Cache::drain(std::chrono::milliseconds timeout) {
 bool Cache::wait_ready(std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   const auto is_ready = [](const gossip::Engine& engine, gossip::Now now) { return engine.is_ready(now); };
-  return !cache.replicated || cache.wait_for_engine(is_ready, timeout) ||
-         cache.closed.load(std::memory_order_acquire);
+  return !cache.replicated || cache.wait_for_engine(is_ready, timeout) || cache.is_closed();
 }
 
 }  // namespace geolru

@@ -32,7 +32,7 @@ struct Loop::State {
 };
 
 Loop::Loop(LoopOptions options, crdt::Store& store, NodeClock& clock)
-    : state_{std::make_unique<State>(std::move(options), store, clock)} {}
+    : clock_{clock}, state_{std::make_unique<State>(std::move(options), store, clock)} {}
 
 Loop::~Loop() {
   close(Ms{1'000});
@@ -59,17 +59,13 @@ std::size_t Loop::fetch(std::span<const FetchRequest> requests) {
   return state_->driver ? state_->driver->fetch(requests) : 0;
 }
 
-void Loop::claim(crdt::KeyHash hash, ClaimId id, bool reports_taken) {
-  const auto call = [&](Engine& engine, Now now) { engine.claim(now, hash, id, reports_taken); };
+void Loop::claim(crdt::KeyHash hash, ClaimId id) {
+  const auto call = [&](Engine& engine, Now now) { engine.claim(now, hash, id, true); };
   with_engine(std::cref(call));
 }
 
 void Loop::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept {
   if (state_->driver) state_->driver->end_claim(hash, id, result);
-}
-
-void Loop::on_claimed(std::function<void(const Claimed&)> notice) {
-  if (state_->driver) state_->driver->on_claimed(std::move(notice));
 }
 
 std::optional<Decision> Loop::decide(const CallRequest& request) { return state_->driver->decide(request); }
@@ -80,16 +76,8 @@ std::optional<Decision> Loop::delegate(const CallRequest& request, const Errand&
 
 std::optional<bool> Loop::wait(CallId id, const Wait& wait) { return state_->driver->wait(id, wait); }
 
-void Loop::on_decision(std::function<void(const Decision&)> notice) {
-  if (state_->driver) state_->driver->on_decision(std::move(notice));
-}
-
-void Loop::on_confirmed(std::function<void(const Confirmed&)> notice) {
-  if (state_->driver) state_->driver->on_confirmed(std::move(notice));
-}
-
-void Loop::on_fetch_ended(std::function<void(const FetchEnded&)> notice) {
-  if (state_->driver) state_->driver->on_fetch_ended(std::move(notice));
+void Loop::on_answer(std::function<void(const Output&)> notice) {
+  if (state_->driver) state_->driver->on_answer(std::move(notice));
 }
 
 void Loop::close(Ms flush_for) {

@@ -30,6 +30,10 @@ WallMs system_time_at(SteadyMs moment) {
 
 SteadyMs steady_now() { return SteadyMs{read_clock(CLOCK_BOOTTIME)}; }
 
+std::chrono::microseconds steady_uptime() {
+  return std::chrono::floor<std::chrono::microseconds>(read_exactly(CLOCK_BOOTTIME));
+}
+
 WallMs system_now() { return WallMs{read_clock(CLOCK_REALTIME)}; }
 
 NodeClock::NodeClock(WallTime::Follows follows, Ms drift_max, std::function<Ms()> elapsed)

@@ -18,6 +18,7 @@ namespace geolru::gossip {
 
 /// Returns the time since boot, including time spent suspended (CLOCK_BOOTTIME).
 [[nodiscard]] SteadyMs steady_now();
+[[nodiscard]] std::chrono::microseconds steady_uptime();
 /// Returns the system's wall clock, which may jump. Nodes use NodeClock instead.
 [[nodiscard]] WallMs system_now();
 

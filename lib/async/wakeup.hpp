@@ -14,6 +14,7 @@
 
 #include "crdt/mutex.hpp"
 #include "gossip/transport/node_clock.hpp"
+#include "gossip/transport/port.hpp"
 
 namespace geolru {
 
@@ -27,8 +28,9 @@ inline constexpr Poll finished = std::nullopt;
 inline constexpr gossip::SteadyMs no_deadline = gossip::SteadyMs::max();
 
 /// Returns the time at which a wait of `at_most` ends if it begins now.
-[[nodiscard]] inline gossip::SteadyMs deadline_after(std::optional<crdt::Ms> at_most) {
-  return at_most ? gossip::steady_now() + std::clamp(*at_most, crdt::Ms::zero(), wait_max) : no_deadline;
+[[nodiscard]] inline gossip::SteadyMs deadline_after(const gossip::Port& port,
+                                                     std::optional<crdt::Ms> at_most) {
+  return at_most ? port.steady() + std::clamp(*at_most, crdt::Ms::zero(), wait_max) : no_deadline;
 }
 
 class Waker {

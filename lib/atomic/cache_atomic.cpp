@@ -24,50 +24,49 @@ crdt::Ms checked_ttl(const char* call, crdt::Ms ttl, const crdt::Store& store) {
                               std::to_string(ttl.count()) + " ms; make it positive, or erase the key"};
 }
 
-gossip::CallRequest add_request(AtomicCalls& calls, std::string_view key, std::string_view value,
+gossip::CallRequest add_request(Core& core, std::string_view key, std::string_view value,
                                 const AtomicOptions& options) {
-  return calls.prepare({.key = key, .condition = Condition::absent, .action = Action::set, .value = value},
-                       options);
+  return core.prepare({.key = key, .condition = Condition::absent, .action = Action::set, .value = value},
+                      options);
 }
 
-gossip::CallRequest take_request(AtomicCalls& calls, std::string_view key, const AtomicOptions& options) {
-  return calls.prepare({.key = key, .condition = Condition::present, .action = Action::erase}, options);
+gossip::CallRequest take_request(Core& core, std::string_view key, const AtomicOptions& options) {
+  return core.prepare({.key = key, .condition = Condition::present, .action = Action::erase}, options);
 }
 
-gossip::CallRequest increment_request(AtomicCalls& calls, std::string_view key, std::int64_t amount,
+gossip::CallRequest increment_request(Core& core, std::string_view key, std::int64_t amount,
                                       const AtomicOptions& options) {
-  return calls.prepare({.key = key, .action = Action::increment, .amount = amount, .keeps_expiry = true},
-                       options);
+  return core.prepare({.key = key, .action = Action::increment, .amount = amount, .keeps_expiry = true},
+                      options);
 }
 
-gossip::CallRequest expire_request(AtomicCalls& calls, std::string_view key, crdt::Ms ttl,
+gossip::CallRequest expire_request(Core& core, std::string_view key, crdt::Ms ttl,
                                    const AtomicOptions& options) {
-  gossip::CallRequest request = calls.prepare({.key = key, .action = Action::expire}, options);
-  request.operation.ttl = checked_ttl("expire", ttl, calls.cache().store);
+  gossip::CallRequest request = core.prepare({.key = key, .action = Action::expire}, options);
+  request.operation.ttl = checked_ttl("expire", ttl, core.store);
   return request;
 }
 
-gossip::CallRequest modify_request(AtomicCalls& calls, std::string_view key, const AtomicOptions& options) {
-  return calls.prepare({.key = key, .keeps_expiry = options.set.keep_ttl}, options);
+gossip::CallRequest modify_request(Core& core, std::string_view key, const AtomicOptions& options) {
+  return core.prepare({.key = key, .keeps_expiry = options.set.keep_ttl}, options);
 }
 
-gossip::CallRequest swap_request(AtomicCalls& calls, std::string_view key,
-                                 const std::optional<FetchedEntry>& seen, const EntryChange& change,
-                                 const AtomicOptions& options) {
+gossip::CallRequest swap_request(Core& core, std::string_view key, const std::optional<FetchedEntry>& seen,
+                                 const EntryChange& change, const AtomicOptions& options) {
   static_assert(static_cast<int>(EntryChange::Kind::erase) == static_cast<int>(Action::erase));
   const crdt::Block* const entry = seen ? seen->block.get() : nullptr;
   if (seen && (entry == nullptr || !entry->has_key(key)))
     throw std::invalid_argument{"geolru: swap was given an entry that the cache did not return for this key"};
-  gossip::CallRequest request = calls.prepare({.key = key,
-                                               .condition = Condition::unchanged,
-                                               .action = static_cast<Action>(change.kind),
-                                               .seen = crdt::identify_entry(entry),
-                                               .value = change.value,
-                                               .keeps_expiry = change.keeps_ttl},
-                                              options);
+  gossip::CallRequest request = core.prepare({.key = key,
+                                              .condition = Condition::unchanged,
+                                              .action = static_cast<Action>(change.kind),
+                                              .seen = crdt::identify_entry(entry),
+                                              .value = change.value,
+                                              .keeps_expiry = change.keeps_ttl},
+                                             options);
   const bool copies_tags = change.kind == EntryChange::Kind::set && change.keeps_tags && entry != nullptr;
   if (change.kind == EntryChange::Kind::amend || copies_tags)
-    AtomicCalls::check_added_tags(entry, request.operation.entry.tags);
+    check_added_tags(entry, request.operation.entry.tags);
   for (const crdt::Tag tag : copies_tags ? entry->attributes().tags() : crdt::Tags{})
     request.operation.entry.tags.add(tag);
   // An absent key has no expiry to change, and `declined` must mean a conflict.
@@ -120,7 +119,7 @@ void Cache::Impl::ask_async(const gossip::CallRequest& request, DecidedCallback 
   auto finish = [then = std::move(done)](const gossip::Decision& decision) {
     deliver(then, to_decided(decision));
   };
-  run_async<Asking>(async.callbacks(), atomic_calls, std::move(finish), request);
+  run_async<Asking>(async.callbacks(), *this, std::move(finish), request);
 }
 
 // -- Sliding expiry ----------------------------------------------------------------------------------
@@ -138,15 +137,7 @@ std::optional<std::chrono::milliseconds> Cache::touch(std::string_view key, std:
                                   .ttl = ttl,
                                   .renewal = options.renews ? crdt::Renewal::half : crdt::Renewal::none};
   const auto slack = std::chrono::floor<crdt::Ms>(options.slack * ttl);
-  crdt::BlockRef entry;
-  if (cache.peers.follows()) {
-    entry = cache.touch_at_member(operation, slack);
-  } else if (const crdt::BlockRef held = cache.store.get_held(key, cache.clock.now())) {  // Records the use.
-    const WriteThrottle::Permit permit{cache.throttle, held->content().size()};
-    entry = cache.atomic_calls.execute_here(operation, {.copy = held.get(), .slack = slack}).entry;
-  } else {
-    cache.peers.fetch_in_background(key);
-  }
+  const crdt::BlockRef entry = cache.role().touch(operation, slack);
   if (!entry) return std::nullopt;
   return std::max(entry->fresh_until() - cache.store.clock().now(cache.clock.now()), crdt::Ms{1});
 }
@@ -154,7 +145,7 @@ std::optional<std::chrono::milliseconds> Cache::touch(std::string_view key, std:
 // -- Confirmations -----------------------------------------------------------------------------------
 
 bool Cache::Impl::confirm(WriteToken token) {
-  return run_blocking<Awaiting>(atomic_calls, gossip::Wait{stamp_of(token)});
+  return run_blocking<Awaiting>(*this, gossip::Wait{stamp_of(token)});
 }
 
 bool Cache::confirm(WriteToken token) { return impl().confirm(token); }
@@ -163,70 +154,63 @@ void Cache::confirm_async(WriteToken token, ConfirmCallback done) {
   Impl& cache = impl();
   if (cache.loop.is_alone()) return deliver(done, true);
   auto finish = [then = std::move(done)](bool is_everywhere) { deliver(then, is_everywhere); };
-  run_async<Awaiting>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
-                      gossip::Wait{Impl::stamp_of(token)});
+  run_async<Awaiting>(cache.async.callbacks(), cache, std::move(finish), gossip::Wait{Impl::stamp_of(token)});
 }
 
 // -- Atomic calls ------------------------------------------------------------------------------------
 
 Decided Cache::add(std::string_view key, std::string_view value, const AtomicOptions& options) {
-  AtomicCalls& calls = impl().atomic_calls;
-  return Impl::to_decided(run_blocking<Asking>(calls, add_request(calls, key, value, options)));
+  return Impl::to_decided(run_blocking<Asking>(impl(), add_request(impl(), key, value, options)));
 }
 
 Decided Cache::take(std::string_view key, const AtomicOptions& options) {
   if (options.can_read) return modify_with(key, nullptr, options);
-  AtomicCalls& calls = impl().atomic_calls;
-  return Impl::to_decided(run_blocking<Asking>(calls, take_request(calls, key, options)));
+  return Impl::to_decided(run_blocking<Asking>(impl(), take_request(impl(), key, options)));
 }
 
 Decided Cache::increment(std::string_view key, std::int64_t amount, const AtomicOptions& options) {
-  AtomicCalls& calls = impl().atomic_calls;
-  return Impl::to_decided(run_blocking<Asking>(calls, increment_request(calls, key, amount, options)));
+  return Impl::to_decided(run_blocking<Asking>(impl(), increment_request(impl(), key, amount, options)));
 }
 
 Decided Cache::expire(std::string_view key, std::chrono::milliseconds ttl, const AtomicOptions& options) {
-  AtomicCalls& calls = impl().atomic_calls;
-  return Impl::to_decided(run_blocking<Asking>(calls, expire_request(calls, key, ttl, options)));
+  return Impl::to_decided(run_blocking<Asking>(impl(), expire_request(impl(), key, ttl, options)));
 }
 
 Decided Cache::modify_with(std::string_view key, ValueChange change, const AtomicOptions& options) {
-  AtomicCalls& calls = impl().atomic_calls;
   const auto [decision, error] =
-      run_blocking<Modifying>(calls, modify_request(calls, key, options), std::move(change), options);
+      run_blocking<Modifying>(impl(), modify_request(impl(), key, options), std::move(change), options);
   if (error) std::rethrow_exception(error);
   return Impl::to_decided(decision);
 }
 
 Swapped Cache::swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
                     const AtomicOptions& options) {
-  AtomicCalls& calls = impl().atomic_calls;
-  return impl().to_swapped(run_blocking<Asking>(calls, swap_request(calls, key, seen, change, options)));
+  return impl().to_swapped(run_blocking<Asking>(impl(), swap_request(impl(), key, seen, change, options)));
 }
 
 std::optional<std::int64_t> Cache::count(std::string_view name, std::int64_t amount,
                                          std::chrono::milliseconds window, const AtomicOptions& options) {
-  return run_blocking<Counting>(impl().atomic_calls, name, amount, window, options).sum;
+  return run_blocking<Counting>(impl(), name, amount, window, options).sum;
 }
 
 void Cache::add_async(std::string_view key, std::string_view value, DecidedCallback done,
                       const AtomicOptions& options) {
-  impl().ask_async(add_request(impl().atomic_calls, key, value, options), std::move(done));
+  impl().ask_async(add_request(impl(), key, value, options), std::move(done));
 }
 
 void Cache::take_async(std::string_view key, DecidedCallback done, const AtomicOptions& options) {
   if (options.can_read) return impl().modify_async(key, nullptr, std::move(done), options);
-  impl().ask_async(take_request(impl().atomic_calls, key, options), std::move(done));
+  impl().ask_async(take_request(impl(), key, options), std::move(done));
 }
 
 void Cache::increment_async(std::string_view key, std::int64_t amount, DecidedCallback done,
                             const AtomicOptions& options) {
-  impl().ask_async(increment_request(impl().atomic_calls, key, amount, options), std::move(done));
+  impl().ask_async(increment_request(impl(), key, amount, options), std::move(done));
 }
 
 void Cache::expire_async(std::string_view key, std::chrono::milliseconds ttl, DecidedCallback done,
                          const AtomicOptions& options) {
-  impl().ask_async(expire_request(impl().atomic_calls, key, ttl, options), std::move(done));
+  impl().ask_async(expire_request(impl(), key, ttl, options), std::move(done));
 }
 
 void Cache::modify_async(std::string_view key, ValueChange change, DecidedCallback done,
@@ -242,8 +226,8 @@ void Cache::Impl::modify_async(std::string_view key, ValueChange change, Decided
     if ((decided.error = result.error)) decided.outcome = Decided::Outcome::declined;
     deliver(then, std::move(decided));
   };
-  run_async<Modifying>(async.callbacks(), atomic_calls, std::move(finish),
-                       modify_request(atomic_calls, key, options), std::move(change), options);
+  run_async<Modifying>(async.callbacks(), *this, std::move(finish), modify_request(*this, key, options),
+                       std::move(change), options);
 }
 
 void Cache::swap_async(std::string_view key, const std::optional<FetchedEntry>& seen,
@@ -252,8 +236,8 @@ void Cache::swap_async(std::string_view key, const std::optional<FetchedEntry>& 
   auto finish = [&cache, then = std::move(done)](gossip::Decision decision) {
     deliver(then, cache.to_swapped(std::move(decision)));
   };
-  run_async<Asking>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
-                    swap_request(cache.atomic_calls, key, seen, change, options));
+  run_async<Asking>(cache.async.callbacks(), cache, std::move(finish),
+                    swap_request(cache, key, seen, change, options));
 }
 
 void Cache::count_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
@@ -271,8 +255,7 @@ void Cache::count_checked_async(std::string_view name, std::int64_t amount, std:
   auto finish = [then = std::move(done)](Counting::Result result) {
     deliver(then, result.sum, Impl::to_decided({.outcome = result.outcome, .stamp = result.stamp}));
   };
-  run_async<Counting>(cache.async.callbacks(), cache.atomic_calls, std::move(finish), name, amount, window,
-                      options);
+  run_async<Counting>(cache.async.callbacks(), cache, std::move(finish), name, amount, window, options);
 }
 
 }  // namespace geolru

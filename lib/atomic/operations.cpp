@@ -23,23 +23,22 @@ constexpr std::string_view cell_prefix{"\0count\0", 7};
 Poll Asking::poll(Waker& waker) {
   if (!wait_) {
     request_.operation = operation_.view();
-    const WriteThrottle::Permit permit{calls_.cache().throttle, operation_.bytes()};
+    const WriteThrottle::Permit permit{core_.throttle, operation_.bytes()};
     const bool is_atomic = is<gossip::errand::Decide>(errand_);
-    if (calls_.is_local()) {
+    if (core_.is_local()) {
       if (is_atomic) decide_here();
       return finished;
     }
-    wait_.emplace(calls_.decisions_, request_.id, waker);
+    wait_.emplace(core_.decisions, request_.id, waker);
     decision_.outcome = Outcome::unknown;
-    if (std::optional<gossip::Decision> decision = is_atomic
-                                                       ? calls_.cache().loop.decide(request_)
-                                                       : calls_.cache().loop.delegate(request_, errand_)) {
+    if (std::optional<gossip::Decision> decision =
+            is_atomic ? core_.port.decide(request_) : core_.port.delegate(request_, errand_)) {
       decision_ = *std::move(decision);
       return finished;
     }
-    deadline_ = deadline_after(request_.terms.timeout + result_lost_after);
+    deadline_ = deadline_after(core_.port, request_.terms.timeout + result_lost_after);
   }
-  if (wait_->is_pending() && gossip::steady_now() < deadline_) return deadline_;
+  if (wait_->is_pending() && core_.port.steady() < deadline_) return deadline_;
   if (std::optional<gossip::Decision> decision = wait_->take_answer()) {
     decision_ = *std::move(decision);
   } else if (request_.terms.alone_if_unreachable) {
@@ -49,23 +48,23 @@ Poll Asking::poll(Waker& waker) {
 }
 
 void Asking::decide_here() {
-  decision_ = calls_.execute_here(request_.operation, {.copy = request_.copy.get()});
+  decision_ = core_.execute_here(request_.operation, {.copy = request_.copy.get()});
   decision_.id = request_.id;
   decision_.was_alone = true;
 }
 
 // -- Modifying ---------------------------------------------------------------------------------------
 
-Modifying::Modifying(AtomicCalls& calls, const gossip::CallRequest& request, ValueChange change,
+Modifying::Modifying(Core& core, const gossip::CallRequest& request, ValueChange change,
                      const AtomicOptions& options)
-    : calls_{calls},
+    : core_{core},
       key_{request.operation.key},
       request_{request},
       change_{std::move(change)},
       can_read_{options.can_read} {
   request_.operation.key = key_;
   request_.operation.condition = crdt::Operation::Condition::unchanged;
-  request_.copy = calls.cache().store.get_unused(key_, calls.cache().clock.now());
+  request_.copy = core.store.get_unused(key_, core.port.wall());
 }
 
 Poll Modifying::poll(Waker& waker) {
@@ -91,62 +90,60 @@ void Modifying::attempt() {
   try {
     const bool is_readable = seen == nullptr || !can_read_ || (!seen->is_hash() && can_read_(seen->value()));
     takes = is_readable && !change_ && seen != nullptr;
-    if (is_readable && change_)
-      value = change_(seen != nullptr && !seen->is_hash() ? std::optional{seen->value()} : std::nullopt);
-    if (value) calls_.check_value(value->size(), request_.terms);
-    if (value) AtomicCalls::check_added_tags(seen, request_.operation.entry.tags);
+    if (is_readable && change_) value = change_(plain_value(seen));
+    if (value) core_.check_atomic_value(value->size(), request_.terms);
+    if (value) check_added_tags(seen, request_.operation.entry.tags);
   } catch (...) {
     if (is_thread_ending()) throw;
     error_ = current_error();
     value.reset();
   }
-  if (calls_.home().is_inherited()) refuse_inherited();
+  if (core_.home.is_inherited()) refuse_inherited();
   crdt::Operation& operation = request_.operation;
   operation.seen = crdt::identify_entry(seen);
   using Action = crdt::Operation::Action;
   operation.action = takes ? Action::erase : value ? Action::amend : Action::keep;
   operation.value = value ? std::string_view{*value} : std::string_view{};
-  asking_.emplace(calls_, request_);
+  asking_.emplace(core_, request_);
 }
 
 // -- Counting ----------------------------------------------------------------------------------------
 
 bool is_counter_cell(std::string_view key) { return key.starts_with(cell_prefix); }
 
-Counting::Counting(AtomicCalls& calls, std::string_view name, std::int64_t amount, crdt::Ms window,
+Counting::Counting(Core& core, std::string_view name, std::int64_t amount, crdt::Ms window,
                    const AtomicOptions& options)
-    : calls_{calls} {
-  const AtomicCalls::Parts& cache = calls.cache();
-  const crdt::StoreOptions& rules = cache.store.options();
+    : core_{core} {
+  const crdt::StoreOptions& rules = core.store.options();
   if (window <= crdt::Ms::zero() || window > rules.max_ttl) {
     throw std::invalid_argument{"geolru: the window of a count is " + std::to_string(window.count()) +
                                 " ms; make it positive and at most Options::max_ttl, which is " +
                                 std::to_string(rules.max_ttl.count()) + " ms"};
   }
-  const crdt::Ms now = cache.store.clock().now(cache.clock.now()).time_since_epoch();
+  const crdt::Ms now = core.store.clock().now(core.port.wall()).time_since_epoch();
   const std::string window_name = std::to_string(window.count()) + ':' + std::to_string(now / window) + ':';
   const auto cell_of = [&](std::string_view region) {
     return std::string{cell_prefix}.append(window_name).append(region).append(1, '\0').append(name);
   };
 
-  const std::string key = cell_of(cache.region);
+  const std::string key = cell_of(core.region);
   using Action = crdt::Operation::Action;
-  gossip::CallRequest request = calls.prepare(
+  gossip::CallRequest request = core.prepare(
       {.key = key, .action = amount == 0 ? Action::keep : Action::increment, .amount = amount}, options);
   // A node whose clock is behind still reads the cell for up to max_drift after the window.
   request.operation.ttl = std::min(window - now % window + rules.max_drift, rules.max_ttl);
   request.operation.keeps_expiry = true;
   request.operation.entry = {};
-  request.operation.entry.tags.add(cache.store.tag(name));
+  request.operation.entry.tags.add(core.store.tag(name));
   // The cell is the key that holds this region's share of the counter. A fetch of the cell asks only this
   // region, unless this node still knows a version of the cell, which shows that its value was evicted.
-  const std::optional<crdt::Version> stub = cache.store.wanted(cache.store.hash(key), cache.clock.now());
+  const std::optional<crdt::Version> stub = core.store.wanted(core.store.hash(key), core.port.wall());
   if (stub.value_or(crdt::Version{}) == crdt::Version{}) request.terms.reach = gossip::Reach::region;
   request.terms.confirms = false;  // Every reader in the region asks the decider.
-  own_.emplace(calls, request);
+  own_.emplace(core, request);
 
   if (!rules.replicated) return;
-  cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now at) {
+  core.port.with_engine([&](gossip::Engine& engine, gossip::Now at) {
     for (const std::string& region : engine.other_regions(at)) other_keys_.push_back(cell_of(region));
   });
 }
@@ -164,18 +161,17 @@ Poll Counting::poll(Waker& waker) {
 
 /// Reads the cells that this node holds, and asks its neighbours for the others.
 void Counting::read_others(Waker& waker) {
-  const AtomicCalls::Parts& cache = calls_.cache();
   other_values_.resize(other_keys_.size());
   std::vector<Miss> misses;
   for (std::size_t i = 0; i < other_keys_.size(); ++i) {
     const Miss miss{.key = other_keys_[i], .value = &other_values_[i], .options = {.reach = Reach::region}};
-    if (const crdt::BlockRef cell = cache.store.get_held(miss.key, cache.clock.now())) {
+    if (const crdt::BlockRef cell = core_.store.get_held(miss.key, core_.port.wall())) {
       miss.fill(*cell);
     } else {
       misses.push_back(miss);
     }
   }
-  if (!misses.empty()) fetching_.emplace(cache.peers, misses, Fetching::Then::returns, waker);
+  if (!misses.empty()) fetching_.emplace(core_, misses, Fetching::Then::returns, waker);
 }
 
 void Counting::add_up() {
@@ -186,7 +182,7 @@ void Counting::add_up() {
   std::int64_t sum = own.entry ? crdt::parse_decimal(own.entry->value()).value_or(0) : 0;
   for (std::size_t i = 0; i < other_keys_.size(); ++i) {
     // If this region has evicted another region's cell, a later call finds it again.
-    if (!other_values_[i]) calls_.cache().peers.fetch_in_background(other_keys_[i]);
+    if (!other_values_[i]) core_.role().fetch_in_background(other_keys_[i]);
     const std::int64_t cell =
         other_values_[i] ? crdt::parse_decimal(other_values_[i]->view()).value_or(0) : 0;
     if (__builtin_add_overflow(sum, cell, &sum)) {
@@ -202,21 +198,20 @@ void Counting::add_up() {
 
 Poll Awaiting::poll(Waker& waker) {
   if (!wait_) {
-    gossip::Loop& loop = calls_.cache().loop;
     is_everywhere_ = wanted_.goal == gossip::Wait::Goal::confirmed &&
-                     (wanted_.write.hlc.is_zero() || calls_.is_local() || loop.is_alone());
+                     (wanted_.write.hlc.is_zero() || core_.is_local() || core_.port.is_alone());
     if (is_everywhere_) return finished;
-    const gossip::CallId id = calls_.next_id();
-    wait_.emplace(calls_.confirmations_, id, waker);
-    if (const std::optional<bool> result = calls_.is_local() ? std::nullopt : loop.wait(id, wanted_)) {
+    const gossip::CallId id = core_.next_id();
+    wait_.emplace(core_.confirmations, id, waker);
+    if (const std::optional<bool> result = core_.is_local() ? std::nullopt : core_.port.wait(id, wanted_)) {
       is_everywhere_ = *result;
       return finished;
     }
-    deadline_ =
-        deadline_after(wanted_.timeout +
-                       (calls_.is_local() ? crdt::Ms{} : 2 * calls_.defaults_.timeout + result_lost_after));
+    deadline_ = deadline_after(
+        core_.port,
+        wanted_.timeout + (core_.is_local() ? crdt::Ms{} : 2 * core_.defaults.timeout + result_lost_after));
   }
-  if (wait_->is_pending() && gossip::steady_now() < deadline_) return deadline_;
+  if (wait_->is_pending() && core_.port.steady() < deadline_) return deadline_;
   is_everywhere_ = wait_->take_answer().value_or(gossip::Confirmed{}).is_everywhere;
   return finished;
 }

@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "lib/atomic/atomic_calls.hpp"
 #include "lib/load/fetching.hpp"
 
 namespace geolru {
@@ -22,9 +21,8 @@ class Asking {
  public:
   using Result = gossip::Decision;
 
-  Asking(AtomicCalls& calls, const gossip::CallRequest& request,
-         gossip::Errand errand = gossip::errand::Decide{})
-      : calls_{calls}, request_{request}, errand_{std::move(errand)}, operation_{request.operation} {}
+  Asking(Core& core, const gossip::CallRequest& request, gossip::Errand errand = gossip::errand::Decide{})
+      : core_{core}, request_{request}, errand_{std::move(errand)}, operation_{request.operation} {}
 
   [[nodiscard]] Poll poll(Waker& waker);
   [[nodiscard]] Result result() { return std::move(decision_); }
@@ -32,7 +30,7 @@ class Asking {
  private:
   void decide_here();
 
-  AtomicCalls& calls_;
+  Core& core_;
   gossip::CallRequest request_;
   gossip::Errand errand_;
   gossip::OwnedOperation operation_;
@@ -58,8 +56,7 @@ class Modifying {
 
   /// `request` has the key and the options of the write. If `change` is empty, the call erases the key and
   /// returns its value, as `Cache::take` does.
-  Modifying(AtomicCalls& calls, const gossip::CallRequest& request, ValueChange change,
-            const AtomicOptions& options);
+  Modifying(Core& core, const gossip::CallRequest& request, ValueChange change, const AtomicOptions& options);
 
   [[nodiscard]] Poll poll(Waker& waker);
   [[nodiscard]] Result result() { return {asking_ ? asking_->result() : std::move(last_), error_}; }
@@ -67,7 +64,7 @@ class Modifying {
  private:
   void attempt();
 
-  AtomicCalls& calls_;
+  Core& core_;
   const std::string key_;
   gossip::CallRequest request_;  // Its `copy` is the entry from which the next value is computed.
   ValueChange change_;
@@ -87,7 +84,7 @@ class Counting {
   };
 
   /// Throws std::invalid_argument for a bad window or bad options, and std::length_error for a long name.
-  Counting(AtomicCalls& calls, std::string_view name, std::int64_t amount, crdt::Ms window,
+  Counting(Core& core, std::string_view name, std::int64_t amount, crdt::Ms window,
            const AtomicOptions& options);
 
   [[nodiscard]] Poll poll(Waker& waker);
@@ -97,7 +94,7 @@ class Counting {
   void read_others(Waker& waker);
   void add_up();
 
-  AtomicCalls& calls_;
+  Core& core_;
   std::optional<Asking> own_;
   bool has_own_ = false;
   std::vector<std::string> other_keys_;
@@ -116,13 +113,13 @@ class Awaiting {
  public:
   using Result = bool;
 
-  Awaiting(AtomicCalls& calls, const gossip::Wait& wait) : calls_{calls}, wanted_{wait} {}
+  Awaiting(Core& core, const gossip::Wait& wait) : core_{core}, wanted_{wait} {}
 
   [[nodiscard]] Poll poll(Waker& waker);
   [[nodiscard]] Result result() const { return is_everywhere_; }
 
  private:
-  AtomicCalls& calls_;
+  Core& core_;
   const gossip::Wait wanted_;
   bool is_everywhere_ = false;
   std::optional<Waits<gossip::CallId, gossip::Confirmed>::Wait> wait_;

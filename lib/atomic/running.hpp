@@ -12,10 +12,10 @@
 namespace geolru {
 
 template <typename Operation, typename... Arguments>
-typename Operation::Result run_blocking(AtomicCalls& calls, Arguments&&... arguments) {
+typename Operation::Result run_blocking(Core& core, Arguments&&... arguments) {
   // The sleeper is declared first so that it outlives the operation, which keeps references to it.
-  Sleeper sleeper{calls.cache().peers.follows()};
-  Operation operation{calls, std::forward<Arguments>(arguments)...};
+  Sleeper sleeper{core.role().has_member()};
+  Operation operation{core, std::forward<Arguments>(arguments)...};
   sleeper.block_on([&] { return operation.poll(sleeper); });
   return operation.result();
 }
@@ -25,11 +25,11 @@ template <typename Operation, typename Finish>
 class AtomicJob final : public Scheduler::Job {
  public:
   template <typename... Arguments>
-  AtomicJob(Scheduler& scheduler, AtomicCalls& calls, Finish finish, Arguments&&... arguments)
+  AtomicJob(Scheduler& scheduler, Core& core, Finish finish, Arguments&&... arguments)
       : Job{scheduler},
-        calls_{calls},
+        core_{core},
         finish_{std::move(finish)},
-        operation_{std::in_place, calls, std::forward<Arguments>(arguments)...} {}
+        operation_{std::in_place, core, std::forward<Arguments>(arguments)...} {}
 
  private:
   Poll poll(bool is_cancelled) override {
@@ -51,13 +51,13 @@ class AtomicJob final : public Scheduler::Job {
     // queue, because it may wait for long and needs no slot in the engine's table of calls. A `Writing` does
     // not queue, because queueing could reorder the writes.
     if (!turn_ && !std::is_same_v<Operation, Awaiting> && !std::is_same_v<Operation, Writing>)
-      turn_.emplace(calls_.turns(), 1, *this);
+      turn_.emplace(core_.decision_turns, 1, *this);
     const Poll until = !turn_ || turn_->is_granted() ? operation_->poll(*this) : no_deadline;
     if (until) require_thread();
     return until;
   }
 
-  AtomicCalls& calls_;
+  Core& core_;
   Finish finish_;
   std::optional<Turns::Turn> turn_;
   std::optional<Operation> operation_;
@@ -65,8 +65,8 @@ class AtomicJob final : public Scheduler::Job {
 
 /// `finish` must not throw. It runs before the call returns if the operation does not have to wait.
 template <typename Operation, typename Finish, typename... Arguments>
-void run_async(Scheduler& scheduler, AtomicCalls& calls, Finish finish, Arguments&&... arguments) {
-  scheduler.start_here(std::make_shared<AtomicJob<Operation, Finish>>(scheduler, calls, std::move(finish),
+void run_async(Scheduler& scheduler, Core& core, Finish finish, Arguments&&... arguments) {
+  scheduler.start_here(std::make_shared<AtomicJob<Operation, Finish>>(scheduler, core, std::move(finish),
                                                                       std::forward<Arguments>(arguments)...));
 }
 

@@ -42,8 +42,7 @@ class AsyncFetch final : public Scheduler::Job {
   Poll advance() {
     if (!turn_) turn_.emplace(calls_.fetch_turns_, misses_.size(), *this);
     if (!turn_->is_granted()) return no_deadline;
-    if (!fetching_)
-      fetching_.emplace(calls_.loader_.context().peers, misses_, Fetching::Then::returns, *this);
+    if (!fetching_) fetching_.emplace(calls_.core_, misses_, Fetching::Then::returns, *this);
     return fetching_->poll();
   }
 
@@ -81,9 +80,8 @@ class EarlyDelivery final : public Scheduler::Job {
 /// Runs a refresh with a blocking loader.
 class BlockingRefresh final : public Scheduler::Job {
  public:
-  BlockingRefresh(Scheduler& scheduler, Loader& loader, Refreshes::Attempt attempt,
-                  const Loader::LoadOne& source)
-      : Job{scheduler}, loader_{loader}, attempt_{std::move(attempt)}, source_{source} {}
+  BlockingRefresh(Scheduler& scheduler, Core& core, Refreshes::Attempt attempt, const LoadOne& source)
+      : Job{scheduler}, core_{core}, attempt_{std::move(attempt)}, source_{source} {}
 
  private:
   Poll poll(bool is_cancelled) override {
@@ -91,16 +89,16 @@ class BlockingRefresh final : public Scheduler::Job {
     std::optional<Value> result;
     const Miss miss{attempt_.held().key(), &result};
     try {
-      loader_.refresh({miss, std::move(attempt_)}, source_, {});
+      load_blocking(core_, miss, source_, {}, std::move(attempt_));
     } catch (...) {  // A refresh throws only in a forked child, and when its thread ends.
       if (is_thread_ending()) throw;
     }
     return finished;
   }
 
-  Loader& loader_;
+  Core& core_;
   Refreshes::Attempt attempt_;
-  const Loader::LoadOne& source_;
+  const LoadOne& source_;
 };
 
 }  // namespace
@@ -152,21 +150,25 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
         rejected_{load.rejected ? std::optional{*load.rejected} : std::nullopt},
         options_{std::move(load.options)},
         source_{std::move(load.source)},
-        done_{std::move(done)} {
-    const Miss miss{key_, &value_, rejected_ ? &*rejected_ : nullptr};
-    if (due) miss.fill(due->held());
-    load_.emplace(calls.loader_.context(), miss, options_, *this, std::move(due));
-    if (load.refresh == RefreshMode::now) load_->force();
+        done_{std::move(done)},
+        mode_{load.refresh} {
+    begin(std::move(due));
+    if (mode_ == RefreshMode::now) load_->force();
   }
 
  private:
-  enum class Phase : std::uint8_t { joining, sharing, asking, loading };
+  void begin(std::optional<Refreshes::Attempt> due) {
+    const Miss miss{key_, &value_, rejected_ ? &*rejected_ : nullptr};
+    if (due) miss.fill(due->held());
+    load_ = calls_.core_.role().load(miss, options_, *this, std::move(due));
+    load_->queue_in(calls_.claim_turns_);
+  }
 
   Poll poll(bool is_cancelled) override {
     try {
       // A cancelled call takes a result that is there, but begins nothing.
-      const bool may_advance = !is_cancelled || phase_ == Phase::sharing || phase_ == Phase::loading;
-      const Poll until = may_advance ? advance() : no_deadline;
+      const bool has_shared = is_cancelled && load_->shares() && !load_->share() && !load_->must_join();
+      const Poll until = has_shared ? finished : !is_cancelled || is_loading_ ? advance() : no_deadline;
       if (until && !is_cancelled) return until;
       if (until) throw std::runtime_error{"geolru: the cache was destroyed before the load ended"};
     } catch (...) {
@@ -181,50 +183,29 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   }
 
   Poll advance() {
-    if (phase_ == Phase::sharing) {
-      if (const Poll until = load_->shares() ? load_->share() : finished) return until;
-      if (!load_->must_join()) return finished;
-      phase_ = Phase::joining;
-      wake();
-      return no_deadline;
-    }
-    if (phase_ == Phase::joining) {
-      if (const Poll until = load_->is_refresh() ? in_turn(&KeyLoad::claim_refresh) : finished) return until;
-      join();
-      if (phase_ == Phase::sharing) return advance();
-    }
-    if (phase_ == Phase::asking) {
-      const bool has_asked = load_->is_refresh() && !turn_ && !calls_.loader_.context().peers.follows();
-      if (const Poll until = has_asked ? finished : in_turn(&KeyLoad::ask_other_nodes)) return until;
-      if (!load_->leads()) return finished;
-      call_source();
+    while (!is_loading_) {
+      if (const Poll until = load_->advance(Flights::Sharing::any)) {
+        if (load_->shares() && load_->deadline() == no_deadline && Leading::is_loader_of(load_->flight()))
+          refuse_own_key();
+        require_thread();
+        return until;
+      }
+      if (load_->leads()) {
+        call_source();
+      } else if (std::optional<Refreshes::Attempt> due = load_->try_renew(); !due) {
+        return finished;
+      } else if (mode_ == RefreshMode::in_call || due->held().is_absent()) {  // `refresh_due` has a value.
+        begin(std::move(due));
+      } else {
+        due_.emplace(*std::move(due));
+        return finished;
+      }
     }
     return reply() != nullptr ? take_reply() : await_reply();
   }
 
-  void join() {
-    if (load_->must_join()) load_->join(Flights::Sharing::any);
-    phase_ = load_->leads() ? Phase::asking : Phase::sharing;
-    if (!load_->shares()) return;
-    if (load_->deadline() == no_deadline && Leading::is_loader_of(load_->flight())) refuse_own_key();
-    require_thread();
-  }
-
-  /// Polls a step that waits for other nodes, once it is the call's turn.
-  Poll in_turn(Poll (KeyLoad::*step)()) {
-    if (!turn_) {
-      if (!calls_.loader_.context().peers.may_ask()) return finished;
-      require_thread();
-      turn_.emplace(calls_.claim_turns_, 1, *this);
-    }
-    if (!turn_->is_granted()) return no_deadline;
-    if (const Poll until = ((*load_).*step)()) return until;
-    turn_.reset();
-    return finished;
-  }
-
   void call_source() {
-    phase_ = Phase::loading;
+    is_loading_ = true;
     Leading leading;
     leading.add(load_->flight());
     load_->begin_loader();
@@ -243,7 +224,7 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
     if (!done_ || load_->is_refresh() || !load_->may_take_stale() || load_->deadline() == no_deadline)
       return no_deadline;
     require_thread();
-    if (gossip::steady_now() < load_->deadline()) return load_->deadline();
+    if (calls_.core_.port.steady() < load_->deadline()) return load_->deadline();
     if (std::optional<Value> stale = load_->take_stale()) {
       const auto delivery = std::make_shared<EarlyDelivery>(*calls_.callbacks_, *std::move(stale), done_);
       try {
@@ -277,8 +258,12 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
     LoadReport report{.outcome = load_->outcome(), .error = load_->error()};
     load_.reset();
     if (is_inherited()) return;
-    turn_.reset();
     rejected_.reset();
+    if (due_) {
+      report = {.outcome = LoadReport::Outcome::refresh_due,
+                .is_verification = due_->verification().has_value()};
+      calls_.refresh(*std::move(due_), std::move(source_), std::move(options_));
+    }
     const AsyncLoader source = std::move(source_);  // Like `done`, it may own the cache.
     const Leading of_no_flight;
     report.value = std::exchange(value_, std::nullopt);
@@ -288,20 +273,20 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   AsyncCalls& calls_;
   const std::string key_;
   std::optional<Value> rejected_;
-  const SetOptions options_;
+  SetOptions options_;
   AsyncLoader source_;
   LoadReportCallback done_;
 
-  Phase phase_ = Phase::joining;
+  const RefreshMode mode_;
+  bool is_loading_ = false;
   std::optional<Value> value_;
-  std::optional<Turns::Turn> turn_;
-  std::optional<KeyLoad> load_;
+  std::unique_ptr<KeyLoad> load_;
+  std::optional<Refreshes::Attempt> due_;  // The refresh that follows in the background.
 };
 
 void AsyncCalls::fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values,
                        FetchManyCallback done) {
-  std::erase_if(misses,
-                [this](const Miss& miss) { return !loader_.context().peers.is_worth_fetching(miss); });
+  std::erase_if(misses, [this](const Miss& miss) { return !core_.role().is_worth_fetching(miss); });
   if (misses.empty()) return deliver(done, std::move(values));
   callbacks_->start_here(
       std::make_shared<AsyncFetch>(*this, std::move(misses), std::move(values), std::move(done)));
@@ -320,10 +305,10 @@ void AsyncCalls::refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOpti
   });
 }
 
-void AsyncCalls::refresh(Refreshes::Attempt attempt, const Loader::LoadOne& source) noexcept {
+void AsyncCalls::refresh(Refreshes::Attempt attempt, const LoadOne& source) noexcept {
   gossip::transport::call_and_ignore_exceptions([&] {
     refreshers_->start_in_background(
-        std::make_shared<BlockingRefresh>(*refreshers_, loader_, std::move(attempt), source));
+        std::make_shared<BlockingRefresh>(*refreshers_, core_, std::move(attempt), source));
   });
 }
 

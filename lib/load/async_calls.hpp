@@ -12,9 +12,7 @@
 #include <geolru/async.hpp>
 
 #include "lib/async/scheduler.hpp"
-#include "lib/async/turns.hpp"
-#include "lib/load/key_load.hpp"
-#include "lib/load/loader.hpp"
+#include "lib/load/blocking.hpp"
 
 namespace geolru {
 
@@ -31,7 +29,7 @@ inline constexpr std::size_t refresh_threads_max = 8;
 
 class AsyncCalls {
  public:
-  explicit AsyncCalls(Loader& loader) : loader_{loader} {}
+  explicit AsyncCalls(Core& core) : core_{core} {}
 
   /// Fetches `misses`, which point into `values`, and passes all values to `done`.
   void fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values, FetchManyCallback done);
@@ -48,14 +46,14 @@ class AsyncCalls {
   /// These refresh a value in the background. Without memory or a thread for that, the value stays as it is.
   /// A blocking `source` must outlive this object.
   void refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOptions options) noexcept;
-  void refresh(Refreshes::Attempt attempt, const Loader::LoadOne& source) noexcept;
+  void refresh(Refreshes::Attempt attempt, const LoadOne& source) noexcept;
 
   [[nodiscard]] Scheduler& callbacks() { return *callbacks_; }
 
   /// Ends the calls that are under way, and waits for their callbacks. Later calls throw std::logic_error.
   void stop() {
-    loader_.context().failure_log.mute();  // The loads that end now need no warning.
-    callbacks_->stop();  // First, because a refresh may be waiting for an asynchronous load.
+    core_.failure_log.mute();  // The loads that end now need no warning.
+    callbacks_->stop();        // First, because a refresh may be waiting for an asynchronous load.
     refreshers_->stop();
   }
 
@@ -63,7 +61,7 @@ class AsyncCalls {
   friend class AsyncFetch;
   friend class AsyncLoad;
 
-  Loader& loader_;
+  Core& core_;
   Turns fetch_turns_{async_fetches_max};
   Turns claim_turns_{async_claims_max};
   const std::shared_ptr<Scheduler> callbacks_ = std::make_shared<Scheduler>(1, async_calls_max);

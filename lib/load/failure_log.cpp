@@ -7,7 +7,7 @@
 namespace geolru {
 
 void FailureLog::note(const std::exception_ptr& error) noexcept {
-  const crdt::WallMs now = clock_.now();
+  const crdt::WallMs now = port_.wall();
   crdt::WallMs due = next_line_at_;
   if (now < due) return;
   gossip::transport::call_and_ignore_exceptions([&] {
@@ -19,19 +19,19 @@ void FailureLog::note(const std::exception_ptr& error) noexcept {
       const gossip::Words line{
           "a load failed, so an older value is served (see loads_failed; logged once a minute): ",
           gossip::Quoted{message}};
-      loop_.log({gossip::Severity::warning, line.text()});
+      port_.log({gossip::Severity::warning, line.text()});
     }
   });
 }
 
 void FailureLog::note_source_ahead(crdt::Ms lead) {
-  const crdt::WallMs now = clock_.now();
+  const crdt::WallMs now = port_.wall();
   crdt::WallMs due = next_line_at_;
   if (now < due || !next_line_at_.compare_exchange_strong(due, now + interval)) return;
   const gossip::Words line{"a loader's as_of is ", lead,
                            " in the future, so it keeps no old row out of the cache; check its time zone and "
                            "the clock of the database (logged once a minute)"};
-  loop_.log({gossip::Severity::warning, line.text()});
+  port_.log({gossip::Severity::warning, line.text()});
 }
 
 }  // namespace geolru

@@ -5,8 +5,7 @@
 #include <atomic>
 #include <exception>
 
-#include "gossip/transport/loop.hpp"
-#include "gossip/transport/node_clock.hpp"
+#include "gossip/transport/port.hpp"
 
 namespace geolru {
 
@@ -15,8 +14,7 @@ class FailureLog {
   /// Minimum time between two lines. While a database is down, every load fails.
   static constexpr crdt::Ms interval{60'000};
 
-  /// Only stores the references, so their objects may be constructed later.
-  FailureLog(gossip::Loop& loop, gossip::NodeClock& clock) : loop_{loop}, clock_{clock} {}
+  explicit FailureLog(gossip::Port& port) : port_{port} {}
 
   /// Logs the message of `error`. Ignores an exception without a message.
   void note(const std::exception_ptr& error) noexcept;
@@ -27,8 +25,7 @@ class FailureLog {
   void mute() { next_line_at_ = crdt::WallMs::max(); }
 
  private:
-  gossip::Loop& loop_;
-  gossip::NodeClock& clock_;
+  gossip::Port& port_;
   std::atomic<crdt::WallMs> next_line_at_{};
 };
 

@@ -5,12 +5,12 @@
 
 namespace geolru {
 
-Fetching::Fetching(Peers& peers, std::span<const Miss> misses, Then then, Waker& waker,
+Fetching::Fetching(Core& core, std::span<const Miss> misses, Then then, Waker& waker,
                    gossip::SteadyMs deadline)
-    : peers_{peers},
+    : core_{core},
       then_{then},
       waker_{waker},
-      deadline_{std::min(deadline, deadline_after(peers.limits().fetch_timeout))} {
+      deadline_{std::min(deadline, deadline_after(core.port, core.fetch_timeout))} {
   begin_round(misses);
 }
 
@@ -18,11 +18,11 @@ Fetching::Fetching(Peers& peers, std::span<const Miss> misses, Then then, Waker&
 void Fetching::begin_round(std::span<const Miss> misses) {
   std::vector<gossip::FetchRequest> wanted;
   for (const Miss& miss : misses) {
-    if (!peers_.is_worth_fetching(miss)) continue;
-    wanted.push_back(peers_.request_for(miss, then_ == Then::loads));
-    requests_.emplace_back(miss, peers_.fetch_waits(), wanted.back().id, waker_);
+    if (!core_.role().is_worth_fetching(miss)) continue;
+    wanted.push_back(core_.fetch_request(miss, then_ == Then::loads));
+    requests_.emplace_back(miss, core_.fetches, wanted.back().id, waker_);
   }
-  const std::size_t asked = wanted.empty() ? 0 : peers_.fetch(wanted);
+  const std::size_t asked = wanted.empty() ? 0 : core_.port.fetch(wanted);
   for (; requests_.size() > asked; requests_.pop_back()) {
     if (asked != 0) not_asked_.push_back(requests_.back().miss);
   }
@@ -31,16 +31,16 @@ void Fetching::begin_round(std::span<const Miss> misses) {
 
 Poll Fetching::poll() {
   while (!requests_.empty()) {
-    const bool has_time = gossip::steady_now() < deadline_;
+    const bool has_time = core_.port.steady() < deadline_;
     if (const Request& first = requests_.front(); first.wait.is_pending()) {
       if (has_time) return deadline_;
-      if (then_ == Then::returns && !first.miss.options.rewrites && peers_.is_chasing(first.miss.key))
-        return deadline_after(peers_.limits().fetch_timeout);
+      if (then_ == Then::returns && !first.miss.options.rewrites && is_chasing(first.miss.key))
+        return deadline_after(core_.port, core_.fetch_timeout);
     }
     take_result(requests_.front());
     requests_.pop_front();
     if (requests_.empty() && has_time) begin_round(std::exchange(not_asked_, {}));
-    if (requests_.empty()) peers_.note_wait(began_);
+    if (requests_.empty()) core_.note_wait(began_);
   }
   return finished;
 }
@@ -49,18 +49,27 @@ Poll Fetching::poll() {
 /// answer. The store may lack the value because the values of one large fetch can evict each other.
 void Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
-  if (peers_.held().take(miss)) return;
+  if (core_.held.take(miss)) return;
   const std::optional<gossip::FetchEnded> ended = request.wait.take_answer();
   if (!ended || !ended->record.block) return;
   const crdt::Block& entry = *ended->record.block;
   if (!entry.has_key(miss.key) || !miss.accepts(entry)) return;
-  const HeldValues held = peers_.held();
-  // The value is refused if this node knows a later write of the key. That test is skipped on a follower and
-  // for a value overwritten in transit, because the engine has already checked those versions.
-  const bool is_valid = peers_.follows()      ? held.is_unexpired(entry)
-                        : ended->is_overtaken ? held.is_fresh(ended->record)
-                                              : held.may_return(ended->record);
-  if (is_valid) miss.fill(entry);
+  if (core_.role().may_return(*ended)) miss.fill(entry);
+}
+
+bool Fetching::is_chasing(std::string_view key) {
+  bool is_chasing = false;
+  core_.port.with_engine([&](gossip::Engine& engine, gossip::Now now) {
+    is_chasing = engine.is_chasing(now, core_.store.hash(key));
+  });
+  return is_chasing;
+}
+
+void fetch_blocking(Core& core, std::span<const Miss> misses) {
+  if (!core.may_ask()) return;
+  Sleeper sleeper{core.role().has_member()};
+  Fetching fetching{core, misses, Fetching::Then::returns, sleeper};
+  sleeper.block_on([&] { return fetching.poll(); });
 }
 
 }  // namespace geolru

@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "lib/load/peers.hpp"
+#include "lib/core.hpp"
 
 namespace geolru {
 
@@ -19,7 +19,7 @@ class Fetching {
   /// Sends the first requests. The fetch ends after `fetch_timeout`, or at `deadline` if that is earlier.
   /// Exception: if a large value is overwritten while it is being received, a read that neither loads nor
   /// rewrites the key waits for the transfer to end.
-  Fetching(Peers& peers, std::span<const Miss> misses, Then then, Waker& waker,
+  Fetching(Core& core, std::span<const Miss> misses, Then then, Waker& waker,
            gossip::SteadyMs deadline = no_deadline);
 
   /// Fills in the values that have come.
@@ -27,18 +27,19 @@ class Fetching {
 
  private:
   struct Request {
-    Request(const Miss& wanted, Peers::FetchWaits& waits, gossip::FetchId id, Waker& waker)
+    Request(const Miss& wanted, decltype(Core::fetches)& waits, gossip::FetchId id, Waker& waker)
         : miss{wanted}, wait{waits, id, waker} {}
     Miss miss;
-    Peers::FetchWaits::Wait wait;
+    decltype(Core::fetches)::Wait wait;
   };
 
   void begin_round(std::span<const Miss> misses);
   void take_result(Request& request);
+  [[nodiscard]] bool is_chasing(std::string_view key);
 
-  Peers& peers_;
+  Core& core_;
   const Then then_;
-  const Stopwatch began_;
+  const std::chrono::microseconds began_ = core_.port.uptime();
   Waker& waker_;
   const gossip::SteadyMs deadline_;
 
@@ -46,5 +47,8 @@ class Fetching {
   std::list<Request> requests_;
   std::vector<Miss> not_asked_;  // The loop's queue had no room for these.
 };
+
+/// Waits for a fetch on the calling thread.
+void fetch_blocking(Core& core, std::span<const Miss> misses);
 
 }  // namespace geolru

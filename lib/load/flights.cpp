@@ -89,31 +89,31 @@ void Flight::note_loader() {
 void Flights::before_fork() NOT_CHECKED { waits_mutex.lock(); }
 void Flights::after_fork() NOT_CHECKED { waits_mutex.unlock(); }
 
-Flights::Seat Flights::join(const Miss& miss, const crdt::Tags& tags, Sharing sharing, crdt::WallMs now) {
+Flights::Seat Flights::join(const Miss& miss, const crdt::Tags& tags, Sharing sharing) {
   Part& part = part_of(miss.key);
   const crdt::Lock lock{part.mutex};
   if (auto flight = current(part, miss.key, tags);
       flight && (sharing == Sharing::any || Leading::includes(*flight)))
     return {.flight = std::move(flight)};
   Seat seat;
-  if (find_or_begin(miss, now, seat)) begin(part, miss.key, tags, seat);
+  if (find_or_begin(miss, seat)) begin(part, miss.key, tags, seat);
   return seat;
 }
 
-Flights::Seat Flights::begin_unless_running(std::string_view key, const crdt::Tags& tags, crdt::WallMs now) {
+Flights::Seat Flights::begin_unless_running(std::string_view key, const crdt::Tags& tags) {
   Part& part = part_of(key);
   const crdt::Lock lock{part.mutex};
   if (current(part, key, tags)) return {};
-  Seat seat{.load = store_.begin_load(key, now)};
+  Seat seat{.load = store_.begin_load(key, port_.wall())};
   begin(part, key, tags, seat);
   return seat;
 }
 
-Flights::Seat Flights::supersede(std::string_view key, const crdt::Tags& tags, crdt::WallMs now) {
+Flights::Seat Flights::supersede(std::string_view key, const crdt::Tags& tags) {
   Part& part = part_of(key);
   const crdt::Lock lock{part.mutex};
   store_.supersede_loads(store_.hash(key));
-  Seat seat{.load = store_.begin_load(key, now)};
+  Seat seat{.load = store_.begin_load(key, port_.wall())};
   begin(part, key, tags, seat);
   return seat;
 }
@@ -124,7 +124,7 @@ std::shared_ptr<Flight> Flights::current(Part& part, std::string_view key, const
   const auto newest = part.flights.find(key);
   if (newest == part.flights.end()) return nullptr;
   const Flight& flight = *newest->second;
-  if (gossip::steady_now() >= flight.closes_at_.load()) return nullptr;
+  if (port_.steady() >= flight.closes_at_.load()) return nullptr;
   if (store_.is_tag_erased_since(flight.load_, flight.tags_) ||
       store_.is_tag_erased_since(flight.load_, tags))
     return nullptr;
@@ -136,22 +136,23 @@ void Flights::begin(Part& part, std::string_view key, const crdt::Tags& tags, Se
   seat.flight = std::make_shared<Flight>();
   seat.flight->load_ = seat.load->begun();
   seat.flight->tags_ = tags;
+  seat.flight->began_at_ = port_.steady();
   seat.leads = true;
   // An overtaken flight continues for the callers that have already joined it.
   part.flights.insert_or_assign(std::string{key}, seat.flight);
 }
 
-bool Flights::restart(const Miss& miss, crdt::WallMs now, Seat& seat) {
+bool Flights::restart(const Miss& miss, Seat& seat) {
   const crdt::Lock lock{part_of(miss.key).mutex};
-  if (!find_or_begin(miss, now, seat)) return false;
+  if (!find_or_begin(miss, seat)) return false;
   seat.flight->load_ = seat.load->begun();
   return true;
 }
 
 /// Begins a load and puts it into `seat`. Returns false if it has filled in the stored value instead.
-bool Flights::find_or_begin(const Miss& miss, crdt::WallMs now, Seat& seat) {
+bool Flights::find_or_begin(const Miss& miss, Seat& seat) {
   const auto rejected = miss.rejected ? std::optional{miss.rejected->view()} : std::nullopt;
-  auto found = store_.find_or_begin_load(miss.key, rejected, now);
+  auto found = store_.find_or_begin_load(miss.key, rejected, port_.wall());
   if (const auto* held = std::get_if<crdt::BlockRef>(&found)) {
     miss.fill(**held);
     return false;

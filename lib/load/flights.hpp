@@ -36,6 +36,7 @@ class Flight {
     std::exception_ptr error = nullptr;
     std::optional<crdt::Tags> tags = std::nullopt;  ///< Of the result. Unset if this node did not load it.
     bool is_abandoned = false;                      ///< The leader left without a result.
+    crdt::BlockRef fallback = {};                   ///< See KeyLoad::fallback_.
     crdt::Load::Begun load = {};                    ///< Set by `Flights::end`.
   };
 
@@ -78,7 +79,7 @@ class Flight {
   const Flight* waits_for_ = nullptr;
   std::atomic<gossip::SteadyMs> closes_at_{no_deadline};
   std::atomic<bool> has_loader_{false};
-  const gossip::SteadyMs began_at_ = gossip::steady_now();
+  gossip::SteadyMs began_at_{};
   Flight* next_led_ = nullptr;  // The next flight of the same Leading. Only the leader uses it.
 
   crdt::Mutex mutex_;
@@ -132,7 +133,7 @@ class Waiting {
 /// The flights of one cache.
 class Flights {
  public:
-  explicit Flights(crdt::CallerStore& store) : store_{store} {}
+  Flights(crdt::CallerStore& store, const gossip::Port& port) : store_{store}, port_{port} {}
 
   /// The forking thread calls these around a fork.
   static void before_fork();
@@ -155,14 +156,14 @@ class Flights {
 
   /// Joins the flight of the key, or begins one. If the store has a value that `miss` accepts by now, no
   /// flight begins, and the value is filled in instead.
-  [[nodiscard]] Seat join(const Miss& miss, const crdt::Tags& tags, Sharing sharing, crdt::WallMs now);
+  [[nodiscard]] Seat join(const Miss& miss, const crdt::Tags& tags, Sharing sharing);
   /// Begins a flight whatever the store holds, for a refresh. Returns an empty seat if the key has a flight.
-  [[nodiscard]] Seat begin_unless_running(std::string_view key, const crdt::Tags& tags, crdt::WallMs now);
+  [[nodiscard]] Seat begin_unless_running(std::string_view key, const crdt::Tags& tags);
   /// Begins a flight whatever the store holds. The running loads of the key will not be stored.
-  [[nodiscard]] Seat supersede(std::string_view key, const crdt::Tags& tags, crdt::WallMs now);
+  [[nodiscard]] Seat supersede(std::string_view key, const crdt::Tags& tags);
   /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew.
   /// Returns false, and fills in the value instead, if the store has one that `miss` accepts.
-  [[nodiscard]] bool restart(const Miss& miss, crdt::WallMs now, Seat& seat);
+  [[nodiscard]] bool restart(const Miss& miss, Seat& seat);
   /// Ends a flight, and wakes its sharers. The leader stores the result first, so that later callers find
   /// it.
   void end(std::string_view key, Seat& seat, Flight::Outcome outcome);
@@ -185,11 +186,11 @@ class Flights {
   }
   [[nodiscard]] std::shared_ptr<Flight> current(Part& part, std::string_view key, const crdt::Tags& tags)
       REQUIRES(part.mutex);
-  static void begin(Part& part, std::string_view key, const crdt::Tags& tags, Seat& seat)
-      REQUIRES(part.mutex);
-  [[nodiscard]] bool find_or_begin(const Miss& miss, crdt::WallMs now, Seat& seat);
+  void begin(Part& part, std::string_view key, const crdt::Tags& tags, Seat& seat) REQUIRES(part.mutex);
+  [[nodiscard]] bool find_or_begin(const Miss& miss, Seat& seat);
 
   crdt::CallerStore& store_;
+  const gossip::Port& port_;
   std::array<Part, 16> in_flight_;
 };
 

@@ -3,18 +3,23 @@
 #pragma once
 
 #include "crdt/store/caller_store.hpp"
-#include "gossip/transport/node_clock.hpp"
+#include "gossip/transport/port.hpp"
 #include "lib/load/miss.hpp"
 
 namespace geolru {
 
+/// Returns the value of an entry, which may be null, unless it is a hash.
+[[nodiscard]] inline std::optional<std::string_view> plain_value(const crdt::Block* entry) {
+  return entry != nullptr && !entry->is_hash() ? std::optional{entry->value()} : std::nullopt;
+}
+
 class HeldValues {
  public:
-  HeldValues(crdt::CallerStore& store, const gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
+  HeldValues(crdt::CallerStore& store, const gossip::Port& port) : store_{store}, port_{port} {}
 
   /// Fills in the stored value. Returns false if there is none that the caller accepts.
   bool take(const Miss& miss) const {
-    const crdt::BlockRef held = store_.get_unused(miss.key, clock_.now());
+    const crdt::BlockRef held = store_.get_unused(miss.key, port_.wall());
     if (!held || !miss.accepts(*held)) return false;
     miss.fill(*held);
     return true;
@@ -36,15 +41,20 @@ class HeldValues {
   }
 
   [[nodiscard]] bool is_fresh(const crdt::Outgoing& record) const {
-    return store_.serves(record, clock_.now()) && is_unexpired(*record.block);
+    return store_.serves(record, port_.wall()) && is_unexpired(*record.block);
   }
   [[nodiscard]] bool is_unexpired(const crdt::Block& entry) const {
-    return entry.fresh_until() > store_.clock().now(clock_.now());
+    return entry.fresh_until() > store_.clock().now(port_.wall());
+  }
+  /// The entry was fresh when it was read, so some of its TTL is reported as left.
+  [[nodiscard]] crdt::Ms ttl_of(const crdt::Block& entry) const {
+    const crdt::WallMs now = std::max(store_.clock().now(port_.wall()), entry.as_of().ms());
+    return std::max(entry.fresh_until() - now, crdt::Ms{1});
   }
 
  private:
   crdt::CallerStore& store_;
-  const gossip::NodeClock& clock_;
+  const gossip::Port& port_;
 };
 
 }  // namespace geolru

@@ -19,19 +19,19 @@ struct Miss {
   std::optional<Value>* value;      ///< Receives the result.
   const Value* rejected = nullptr;  ///< A value that the caller cannot decode. It counts as absent.
   FetchOptions options = {};
-  crdt::BlockRef* block = nullptr;  ///< If not null, receives the entry of the result.
+  crdt::BlockRef* block = nullptr;  ///< If not null, receives the entry of the result, even a negative one.
+  bool takes_hash = false;
   /// Used only on a follower. If true, the member that serves the follower answers from its own memory,
   /// without waiting for other nodes.
   bool is_look = false;
 
   [[nodiscard]] bool accepts(const crdt::Block& entry) const {
-    if (entry.is_hash()) return block != nullptr;
+    if (entry.is_hash()) return takes_hash;
     return rejected == nullptr || entry.is_absent() || rejected->view() != entry.value();
   }
   /// An entry which records that the source has no value leaves the result empty.
   void fill(const crdt::Block& entry) const {
-    if (entry.is_absent()) return;
-    value->emplace(entry, entry.value());
+    if (!entry.is_absent()) value->emplace(entry, entry.value());
     if (block != nullptr) *block = crdt::BlockRef::share(&entry);
   }
 };

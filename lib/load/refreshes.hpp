@@ -9,7 +9,7 @@
 
 #include "crdt/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
-#include "gossip/transport/node_clock.hpp"
+#include "gossip/transport/port.hpp"
 #include "lib/forking.hpp"
 #include "lib/load/verifications.hpp"
 
@@ -32,27 +32,33 @@ class Refreshes {
 
     /// The entry that is refreshed.
     [[nodiscard]] const crdt::Block& held() const { return *held_; }
-    /// Returns whether the store still serves that entry.
+    /// Returns whether the store still serves that entry. An entry that the call has found on another node may
+    /// not fit this one, and counts until the node learns of a later write.
     [[nodiscard]] bool is_needed() const;
     [[nodiscard]] std::optional<Verifications::Round> verification() const { return verification_; }
 
    private:
     friend class Refreshes;
-    Attempt(Refreshes& refreshes, const crdt::Block& held, std::optional<Verifications::Round> verification)
-        : refreshes_{refreshes}, held_{crdt::BlockRef::share(&held)}, verification_{verification} {}
+    Attempt(Refreshes& refreshes, const crdt::Block& held, std::optional<Verifications::Round> verification,
+            bool is_found)
+        : refreshes_{refreshes},
+          held_{crdt::BlockRef::share(&held)},
+          verification_{verification},
+          is_found_{is_found} {}
 
     Refreshes& refreshes_;
     crdt::BlockRef held_;  // Null after a move.
     std::optional<Verifications::Round> verification_;
+    bool is_found_;
   };
 
-  /// Only stores the references, so their objects may be constructed later.
-  Refreshes(crdt::CallerStore& store, gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
+  Refreshes(crdt::CallerStore& store, const gossip::Port& port) : store_{store}, port_{port} {}
 
-  /// Called for a hit. Returns nullopt unless the entry is due and the caller should refresh it.
-  [[nodiscard]] std::optional<Attempt> try_begin(const crdt::Block& hit);
-  [[nodiscard]] Attempt begin_verification(const crdt::Block& hit, Verifications::Round round) {
-    return {*this, hit, round};
+  /// Called for a hit, or an entry that a miss has found. Returns nullopt unless the entry is due and the caller should refresh it.
+  [[nodiscard]] std::optional<Attempt> try_begin(const crdt::Block& hit, bool is_found);
+  [[nodiscard]] Attempt begin_verification(const crdt::Block& hit, Verifications::Round round,
+                                           bool is_found) {
+    return {*this, hit, round, is_found};
   }
 
  private:
@@ -67,7 +73,7 @@ class Refreshes {
   void end(const Attempt& attempt);
 
   crdt::CallerStore& store_;
-  gossip::NodeClock& clock_;
+  const gossip::Port& port_;
   const HomeProcess home_;
 
   crdt::AdaptiveMutex mutex_;

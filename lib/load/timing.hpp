@@ -1,4 +1,4 @@
-// lib/load/timing.hpp – measures how long loaders run, and how long calls wait for other nodes.
+// lib/load/timing.hpp – averages how long loaders run.
 #pragma once
 
 #include <atomic>
@@ -7,16 +7,6 @@
 #include <optional>
 
 namespace geolru {
-
-class Stopwatch {
- public:
-  [[nodiscard]] std::chrono::microseconds elapsed() const {
-    return std::chrono::floor<std::chrono::microseconds>(std::chrono::steady_clock::now() - started_);
-  }
-
- private:
-  std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
-};
 
 /// An exponentially weighted moving average of the time that loaders take. Thread-safe; of two concurrent
 /// samples, one may be lost.

@@ -9,8 +9,9 @@
 
 namespace geolru {
 
-std::optional<Verifications::Check> Verifications::try_begin(std::string_view key, double share) {
-  const crdt::WallMs now = clock_.coarse_now();
+std::optional<Verifications::Check> Verifications::try_begin(std::string_view key, double share,
+                                                             const crdt::Block* found) {
+  const crdt::WallMs now = port_.coarse_wall();
   if (now < next_check_at_.load()) return std::nullopt;
   const crdt::KeyHash hash = store_.hash(key);
   const auto is_due = [&](const Suspect* suspect) {
@@ -18,12 +19,12 @@ std::optional<Verifications::Check> Verifications::try_begin(std::string_view ke
   };
   const Suspect* const seen = find(hash);
   if (!is_due(seen) || (seen == nullptr && !is_drawn(share))) return std::nullopt;
-  crdt::BlockRef held = store_.get_held(key, now);
+  crdt::BlockRef held = found != nullptr ? crdt::BlockRef::share(found) : store_.get_held(key, now);
 
   const crdt::Lock lock{mutex_};
   Suspect* const suspect = find(hash);
   if (now < next_check_at_.load() || suspect != seen || !is_due(suspect)) return std::nullopt;
-  const bool is_served = held && !held->is_hash() && held->fresh_until() > clock_.now();
+  const bool is_served = held && !held->is_hash() && held->fresh_until() > port_.wall();
   if (suspect != nullptr && (!is_served || suspect->as_of != held->as_of())) {
     suspect->hash = crdt::KeyHash{};  // Frees the slot: the suspect entry is gone, stale or replaced.
     return std::nullopt;
@@ -32,7 +33,7 @@ std::optional<Verifications::Check> Verifications::try_begin(std::string_view ke
   // Postpones the suspect's next check now instead of in `judge`, because `judge` is not called if the loader
   // throws or reads a source that lags.
   if (suspect != nullptr) suspect->checked_at = now;
-  count_check(clock_.now());
+  count_check(port_.wall());
   return Check{std::move(held), suspect != nullptr ? Round::second : Round::first};
 }
 
@@ -45,7 +46,7 @@ bool Verifications::judge(const crdt::Block& entry, Round round, bool agrees) {
 }
 
 bool Verifications::take_log_turn() {
-  const crdt::WallMs now = clock_.now();
+  const crdt::WallMs now = port_.wall();
   const crdt::Lock lock{mutex_};
   if (now < next_line_at_) return false;
   next_line_at_ = now + log_interval;
@@ -83,7 +84,7 @@ void Verifications::count_check(crdt::WallMs now) {
 /// Records an entry that differed from its source once. Does nothing if all the slots for `hash` are in use;
 /// a later check can find the difference again.
 void Verifications::add_suspect(crdt::KeyHash hash, crdt::Hlc as_of) {
-  const crdt::WallMs now = clock_.now();
+  const crdt::WallMs now = port_.wall();
   const auto is_free = [&](const Suspect& each) {
     if (each.hash.load() == crdt::KeyHash{} || now - each.checked_at.load() > suspect_lifetime) return true;
     const std::optional<crdt::Outgoing> held = store_.peek(each.hash.load());

@@ -14,7 +14,7 @@
 
 #include "crdt/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
-#include "gossip/transport/node_clock.hpp"
+#include "gossip/transport/port.hpp"
 
 namespace geolru {
 
@@ -26,12 +26,11 @@ class Verifications {
     Round round = Round::first;
   };
 
-  /// Only stores the references, so the store and the clock may be constructed later.
-  Verifications(crdt::CallerStore& store, const gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
+  Verifications(crdt::CallerStore& store, const gossip::Port& port) : store_{store}, port_{port} {}
 
   /// Called after a read. Returns the check that the caller should make, if any. Most calls neither take a
-  /// lock nor look at the store.
-  [[nodiscard]] std::optional<Check> try_begin(std::string_view key, double share);
+  /// lock nor look at the store. `found` is the entry that a miss has found on another node, or null.
+  [[nodiscard]] std::optional<Check> try_begin(std::string_view key, double share, const crdt::Block* found);
   /// Records whether the source agreed with `entry`. Returns true if the entry has now differed twice.
   [[nodiscard]] bool judge(const crdt::Block& entry, Round round, bool agrees);
   /// Returns whether a mismatch may be logged now. Returns true at most once per `log_interval`.
@@ -72,7 +71,7 @@ class Verifications {
   void add_suspect(crdt::KeyHash hash, crdt::Hlc as_of) REQUIRES(mutex_);
 
   crdt::CallerStore& store_;
-  const gossip::NodeClock& clock_;
+  const gossip::Port& port_;
   std::atomic<crdt::WallMs> next_check_at_{}, next_first_check_at_{};
   std::array<Draws, 8> draws_;
   std::array<Set, 250> sets_;

@@ -12,7 +12,7 @@ namespace geolru {
 
 std::vector<Found> Cache::scan(Cursor& cursor, std::size_t count, std::string_view prefix) const {
   Impl& cache = impl();
-  cache.require_member();
+  cache.role().require_all_keys();
   if (count == 0) throw std::invalid_argument{"geolru: the count of a scan is 0; make it positive"};
   if (cursor.done()) return {};
   crdt::Listing listing = cache.store.list(cursor.position_, count, prefix, cache.clock.now());
@@ -30,7 +30,7 @@ std::vector<Found> Cache::scan(Cursor& cursor, std::size_t count, std::string_vi
 
 Subscription Cache::watch(Watch selected, std::function<void(const Event&)> callback) {
   Impl& cache = impl();
-  cache.require_member();
+  cache.role().require_all_keys();
   if (!callback) throw std::invalid_argument{"geolru: the callback of a watch is empty"};
   return Subscription{cache.watchers.add(std::move(selected), std::move(callback))};
 }

@@ -30,7 +30,7 @@ bool is_known_gone(const crdt::Explanation& key) {
 
 std::vector<Found> Cache::scan_peers(PeerCursor& cursor, std::size_t count, std::string_view prefix) {
   Impl& cache = impl();
-  cache.require_member();
+  cache.role().require_all_keys();
   if (count == 0) throw std::invalid_argument{"geolru: the count of a scan is 0; make it positive"};
   if (cursor.done()) return {};
   std::vector<gossip::PeerPosition> peers;

@@ -70,7 +70,7 @@ std::string to_hexadecimal(crdt::Origin origin) {
 
 std::vector<Staleness> Cache::staleness() const {
   std::map<std::string, gossip::RegionStaleness> ages;
-  if (!impl().closed.load(std::memory_order_acquire)) {
+  if (!impl().is_closed()) {
     impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { ages = engine.staleness(now); });
   }
   std::vector<Staleness> regions;
@@ -81,7 +81,7 @@ std::vector<Staleness> Cache::staleness() const {
 }
 
 std::vector<Member> Cache::members() const {
-  if (impl().closed.load(std::memory_order_acquire)) {
+  if (impl().is_closed()) {
     return {{.name = impl().name, .region = impl().region, .self = true, .lag_known = true}};
   }
   std::vector<gossip::MemberView> views;
@@ -94,7 +94,7 @@ std::vector<Member> Cache::members() const {
 
 Health Cache::health() const {
   Health health{.ready = true, .caught_up = true, .warm = true};
-  if (!impl().replicated || impl().closed.load(std::memory_order_acquire)) return health;
+  if (!impl().replicated || impl().is_closed()) return health;
   impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
   return health;
 }
@@ -104,8 +104,8 @@ Stats Cache::stats() const {
   stats.origin = to_hexadecimal(impl().store.self());
   geolru::add(stats, impl().store.stats(), impl().clock.now());
   stats.writes_delayed = impl().throttle.delayed();
-  impl().loader.counts().add_to(stats);
-  stats.fetch_wait_us = impl().peers.waited_us();
+  impl().counts.add_to(stats);
+  stats.fetch_wait_us = impl().waited_us;
   static_cast<TlsCounters&>(stats) = impl().loop.tls_stats();
   impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now) {
     static_cast<ReplicationCounters&>(stats) = engine.stats();

@@ -83,7 +83,7 @@ Why Cache::Impl::why(std::string_view key) {
       why.region = region;
     }
   }
-  if (closed.load(std::memory_order_acquire)) return why;
+  if (is_closed()) return why;
   loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
     const auto refusal = engine.refusal(store.hash(key));
     if (refusal && refusal->version > version) why.refused_from = refusal->from;

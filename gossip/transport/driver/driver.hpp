@@ -50,16 +50,11 @@ class Driver final : private ConnectionOwner {
     return !follows_ && !is_joining() && is_alone_.load(std::memory_order_relaxed);
   }
   std::size_t fetch(std::span<const FetchRequest> requests);
-  void on_fetch_ended(std::function<void(const FetchEnded&)> notice) { fetch_notice_.set(std::move(notice)); }
-  void on_claimed(std::function<void(const Claimed&)> notice) { claim_notice_.set(std::move(notice)); }
+  void on_answer(std::function<void(const Output&)> notice) { answer_notice_.set(std::move(notice)); }
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
   [[nodiscard]] std::optional<Decision> decide(const CallRequest& request);
   [[nodiscard]] std::optional<Decision> delegate(const CallRequest& request, const Errand& errand);
   [[nodiscard]] std::optional<bool> wait(CallId id, const Wait& wait);
-  void on_decision(std::function<void(const Decision&)> notice) { decision_notice_.set(std::move(notice)); }
-  void on_confirmed(std::function<void(const Confirmed&)> notice) {
-    confirmed_notice_.set(std::move(notice));
-  }
   void leave(Ms flush_for);
   [[nodiscard]] LogThread& log() { return log_thread_; }
   [[nodiscard]] TlsStats tls_stats() const;
@@ -117,10 +112,7 @@ class Driver final : private ConnectionOwner {
   void perform(Resolve& resolve) { resolver_->look_up(steady_now(), std::move(resolve.name)); }
   void perform(Disconnect& output) { disconnect(output.link, steady_now() + disconnect_max); }
   void perform(Log& log) { log_thread_.post(std::move(log)); }
-  void perform(FetchEnded& ended) { fetch_notice_(ended); }
-  void perform(Claimed& claimed) { claim_notice_(claimed); }
-  void perform(Decision& decision) { decision_notice_(decision); }
-  void perform(Confirmed& confirmed) { confirmed_notice_(confirmed); }
+  void perform(auto& answer) { answer_notice_(Output{std::move(answer)}); }
   void flush_links();
   void disconnect(LinkId link, SteadyMs give_up_at);
   void close_delivered(SteadyMs now);
@@ -166,10 +158,7 @@ class Driver final : private ConnectionOwner {
   bool closed_ GUARDED_BY(engine_mutex_) = false;  // The loop has ended; outputs are discarded.
 
   Notice<> progress_notice_;
-  Notice<const FetchEnded&> fetch_notice_;
-  Notice<const Claimed&> claim_notice_;
-  Notice<const Decision&> decision_notice_;
-  Notice<const Confirmed&> confirmed_notice_;
+  Notice<const Output&> answer_notice_;
 
   crdt::Mutex fetch_mutex_;
   std::vector<FetchRequest> to_fetch_ GUARDED_BY(fetch_mutex_);

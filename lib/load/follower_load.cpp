@@ -1,22 +1,20 @@
-// lib/load/key_load_following.cpp – loads a key on a follower, a node that has a cluster member execute its
-// calls. That member holds the key's lease, gives the follower a grant (permission to run the loader), and
-// stores the result. The follower uses its own crdt::Load only to tell whether more callers may share the
-// running load.
-#include "lib/load/key_load.hpp"
+#include "lib/load/follower_load.hpp"
 
 namespace geolru {
 
-Poll KeyLoad::ask_member(bool may_share) {
+Poll FollowerLoad::ask(bool may_share) {
   using Mode = gossip::errand::Load::Mode;
   using enum crdt::Outcome;
   if (!leads() || is_verification()) return finished;
+  if (!has_turn()) return no_deadline;
   if (phase_ == Phase::joined)
     request_grant(is_forced_ ? Mode::again : may_share ? Mode::shared : Mode::alone);
   while (asking_) {
     if (const Poll until = asking_->poll(waker_)) return until;
     const gossip::Decision answer = asking_->result();
     asking_.reset();
-    context_.peers.note_wait(*step_);
+    core_.note_wait(step_began_);
+    if (answer.outcome == granted || answer.outcome == declined) fallback_ = answer.entry;
     if (answer.outcome == granted) break;
     grant_.reset();
     const bool is_answered = answer.outcome == kept && (!answer.entry || miss_.accepts(*answer.entry));
@@ -37,15 +35,14 @@ Poll KeyLoad::ask_member(bool may_share) {
   return finished;
 }
 
-void KeyLoad::request_grant(gossip::errand::Load::Mode mode) {
-  const gossip::FetchRequest fetch = context_.peers.request_for(miss_, true);
-  const crdt::Ms patience =
-      refresh_ ? crdt::Ms::zero() : std::min(deadline_ - gossip::steady_now(), wait_max);
+void FollowerLoad::request_grant(gossip::errand::Load::Mode mode) {
+  const gossip::FetchRequest fetch = core_.fetch_request(miss_, true);
+  const crdt::Ms patience = refresh_ ? crdt::Ms::zero() : std::min(deadline_ - core_.port.steady(), wait_max);
   phase_ = Phase::asking;
-  step_.emplace();
-  grant_ = context_.calls.next_id();
+  step_began_ = core_.port.uptime();
+  grant_ = core_.next_id();
   asking_.emplace(
-      context_.calls,
+      core_,
       gossip::CallRequest{
           .id = *grant_,
           .operation = {.key = miss_.key, .seen = refresh_ ? crdt::identify_entry(&refresh_->held()) : 0},
@@ -55,36 +52,32 @@ void KeyLoad::request_grant(gossip::errand::Load::Mode mode) {
 
 /// Sends the load's result to the member, which ends the grant. There is no need to await the answer, because
 /// the link delivers this follower's later calls after the result.
-void KeyLoad::return_grant(const gossip::LoadResult& result) noexcept {
+void FollowerLoad::end_permission(const gossip::LoadResult& result) noexcept {
   asking_.reset();
   if (!grant_) return;
   try {
     const bool has_loaded = result.is_answer();
-    gossip::CallRequest request{.id = context_.calls.next_id(),
+    gossip::CallRequest request{.id = core_.next_id(),
                                 .operation = has_loaded ? to_store_ : crdt::Operation{}};
     const gossip::errand::Loaded loaded{*std::exchange(grant_, std::nullopt), result.kind, source_};
     request.operation.key = miss_.key;
     if (result.value) request.operation.value = result.value->value();
-    static_cast<void>(context_.loop.delegate(request, loaded));
+    core_.port.delegate(request, loaded);
   } catch (const std::
                bad_alloc&) {  // NOLINT(bugprone-empty-catch): the loop drops the link, which ends the grant.
   }
 }
 
-void KeyLoad::store_at_member(const EntryTerms& terms) {
+gossip::LoadResult FollowerLoad::store_result(const EntryTerms& terms, bool ends_value) {
   using Action = crdt::Operation::Action;
   const bool stores = loaded_ ? loaded_->store : terms.ttl != crdt::Ms::zero();
   if (stores) to_store_ = {.action = Action::set, .ttl = terms.ttl, .entry = terms.attributes};
   to_store_.entry.tags = terms.attributes.tags;
-  if (!loaded_ && !stores && (refresh_ || is_forced_ || is_held_stale())) to_store_.action = Action::erase;
+  if (ends_value) to_store_.action = Action::erase;
   source_ = source_time();
-  const gossip::LoadResult result = loaded_ ? gossip::LoadResult::of(loaded_->value)
-                                            : gossip::LoadResult{gossip::LoadResult::Kind::nothing};
-  if (!loaded_ || !grant_)
-    context_.counts.count(loaded_ ? &LoadCounters::loads_not_stored : &LoadCounters::loads_empty);
-  miss_.value->reset();
-  if (result.value) miss_.fill(*result.value);
-  complete(result, terms.attributes.tags);
+  if (loaded_ && !grant_) core_.counts.count(&LoadCounters::loads_not_stored);
+  return loaded_ ? gossip::LoadResult::of(loaded_->value)
+                 : gossip::LoadResult{gossip::LoadResult::Kind::nothing};
 }
 
 }  // namespace geolru

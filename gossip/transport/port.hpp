@@ -1,0 +1,48 @@
+// gossip/transport/port.hpp – all that the calls of a cache need of the engine and of time. Loop implements it
+// for real caches, and the simulator for its nodes. Thread-safe, and no method waits for another node.
+//
+// The later results of the requests are outputs of the engine, which the implementation passes to Core::answer().
+#pragma once
+
+#include <functional>
+
+#include "gossip/engine.hpp"
+
+namespace geolru::gossip {
+
+class Port {
+ public:
+  /// Returns the time of the engine's steady clock, more finely than steady().
+  [[nodiscard]] virtual std::chrono::microseconds uptime() const = 0;
+  [[nodiscard]] SteadyMs steady() const { return SteadyMs{std::chrono::floor<Ms>(uptime())}; }
+  [[nodiscard]] virtual WallMs wall() const = 0;
+  /// Returns a wall time that is cheap to read, and may be a few milliseconds old.
+  [[nodiscard]] virtual WallMs coarse_wall() const = 0;
+
+  /// Returns a recent value of Health::joining.
+  [[nodiscard]] virtual bool is_joining() const = 0;
+  /// Returns true if the node is a member that has no connections, and is not joining.
+  [[nodiscard]] virtual bool is_alone() const = 0;
+  /// Runs `call` on this thread with the engine locked. Any resulting I/O happens later.
+  virtual void with_engine(const std::function<void(Engine&, Now)>& call) = 0;
+  /// Queues a line for the log. The caller escapes it and limits its rate.
+  virtual void log(Log line) = 0;
+
+  // The following requests are those of the Engine methods of the same names.
+
+  /// Returns how many requests, from the front, were queued: none if the node is alone, and not all if the queue
+  /// fills up.
+  virtual std::size_t fetch(std::span<const FetchRequest> requests) = 0;
+  /// Also reports if another node has the lease.
+  virtual void claim(crdt::KeyHash hash, ClaimId id) = 0;
+  virtual void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept = 0;
+  /// These three need a replicated store. Once the node has left its cluster, they fail at once.
+  [[nodiscard]] virtual std::optional<Decision> decide(const CallRequest& request) = 0;
+  virtual std::optional<Decision> delegate(const CallRequest& request, const Errand& errand) = 0;
+  [[nodiscard]] virtual std::optional<bool> wait(CallId id, const Wait& wait) = 0;
+
+ protected:
+  ~Port() = default;
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,141 @@
+#include "lib/core.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+
+namespace geolru {
+
+static_assert(static_cast<int>(Reach::automatic) == static_cast<int>(gossip::Reach::automatic) &&
+              static_cast<int>(Reach::region) == static_cast<int>(gossip::Reach::region) &&
+              static_cast<int>(Reach::everywhere) == static_cast<int>(gossip::Reach::everywhere));
+
+void refuse_size(const char* what, std::size_t bytes, std::size_t most) {
+  throw std::length_error{"geolru: the " + std::string{what} + " has " + std::to_string(bytes) +
+                          " bytes; at most " + std::to_string(most) + " are allowed"};
+}
+
+Core::Core(const Options& options, const crdt::StoreOptions& store_options, crdt::Origin origin,
+           gossip::Port& its_port, std::uint64_t seed)
+    : store{store_options, origin},
+      port{its_port},
+      policy{options, store, seed},
+      region{options.region},
+      replicated{store_options.replicated},
+      confirms_writes{replicated && options.confirm_writes},
+      serves_followers{options.serve_followers},
+      defaults{.timeout = gossip::call_timeout(options.fetch_timeout),
+               .reach = static_cast<gossip::Reach>(options.reach),
+               .confirms = options.confirm_writes},
+      load_wait{options.load_wait},
+      peers_timeout{replicated ? options.fetch_timeout : crdt::Ms::zero()},
+      // A follower's member times out first.
+      fetch_timeout{options.follow ? 2 * crdt::limits::fetch_timeout_max : peers_timeout},
+      follower_{options.follow ? make_follower_role(*this) : nullptr},
+      role_{follower_ ? follower_.get() : member_.get()} {}
+
+void Core::answer(const gossip::Output& output) {
+  if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) fetches.answer(ended->id, *ended);
+  if (const auto* claimed = std::get_if<gossip::Claimed>(&output)) claims.answer(claimed->id, *claimed);
+  if (const auto* decision = std::get_if<gossip::Decision>(&output))
+    decisions.answer(decision->id, *decision);
+  if (const auto* result = std::get_if<gossip::Confirmed>(&output)) confirmations.answer(result->id, *result);
+}
+
+void Core::close_calls() {
+  // Loads are normally backdated so that they lose to remote writes in transit. None can arrive now.
+  store.set_applied_before({});
+  closed_.store(true, std::memory_order_release);
+  role_.store(member_.get(), std::memory_order_release);
+  fetches.end_all();
+  claims.end_all();
+  decisions.end_all();
+  confirmations.end_all();
+}
+
+gossip::FetchRequest Core::fetch_request(const Miss& miss, bool loads) {
+  using enum gossip::FetchPurpose;
+  return {.hash = store.hash(miss.key),
+          .id = next_id<gossip::FetchId>(),
+          .reach = miss.options.reach ? static_cast<gossip::Reach>(*miss.options.reach) : defaults.reach,
+          .purpose = loads                   ? load
+                     : miss.options.rewrites ? rewrite
+                                             : fetch,
+          .load_time = load_time.average(),
+          .kind = gossip::kind_of_key(miss.key),
+          .is_look = miss.is_look};
+}
+
+std::optional<Refreshes::Attempt> Core::try_verify(std::string_view key, double share,
+                                                   const crdt::Block* found) {
+  if (share == 0 || is_closed()) return std::nullopt;
+  const std::optional<Verifications::Check> check = verifications.try_begin(key, share, found);
+  if (!check) return std::nullopt;
+  return refreshes.begin_verification(*check->entry, check->round, found != nullptr);
+}
+
+std::optional<Refreshes::Attempt> Core::try_renew(std::string_view key, const crdt::Block* found,
+                                                  const SetOptions& options) {
+  if (found == nullptr || !found->has_key(key))
+    return std::nullopt;  // A result that was not stored has no key.
+  if (auto attempt = try_refresh(*found, true)) return attempt;
+  return try_verify(key, policy.verify_share_of(options), found);
+}
+
+gossip::CallRequest Core::set_request(std::string_view key, std::string_view value,
+                                      const SetOptions& options) {
+  const auto [ttl, entry] = policy.for_set(options);
+  return {next_id(), {.key = key, .value = value, .ttl = ttl, .entry = entry}, {.confirms = confirms_writes}};
+}
+
+gossip::CallRequest Core::prepare(crdt::Operation operation, const AtomicOptions& options) {
+  check_key(operation.key);
+  policy.check(options.set);
+  if (options.timeout && *options.timeout <= crdt::Ms::zero()) {
+    throw std::invalid_argument{"geolru: AtomicOptions::timeout is " +
+                                std::to_string(options.timeout->count()) +
+                                " ms; make it positive, or leave it unset"};
+  }
+  const gossip::CallTerms terms{
+      .timeout = std::min(options.timeout.value_or(defaults.timeout), wait_max),
+      .reach = options.set.reach ? static_cast<gossip::Reach>(*options.set.reach) : defaults.reach,
+      .alone_if_unreachable = options.alone_if_unreachable,
+      .is_alone = options.alone,
+      .has_fetched = options.has_fetched,
+      .confirms = options.confirm.value_or(defaults.confirms),
+      .is_followed = options.is_followed};
+  check_atomic_value(operation.value.size(), terms);
+  const auto [ttl, entry] = policy.for_set(options.set);
+  operation.ttl = ttl;
+  operation.entry = entry;
+  operation.renewal = options.renews_fully ? crdt::Renewal::full
+                      : options.renews     ? crdt::Renewal::half
+                                           : crdt::Renewal::none;
+  return {.id = next_id(), .operation = operation, .terms = terms};
+}
+
+void Core::check_atomic_value(std::size_t bytes, const gossip::CallTerms& terms) const {
+  const bool may_stay_here = !replicated || terms.is_alone || terms.alone_if_unreachable;
+  const std::size_t most =
+      may_stay_here ? crdt::limits::value_bytes_max : crdt::limits::whole_value_bytes_max;
+  if (bytes > most)
+    refuse_size(
+        may_stay_here ? "value of an atomic call" : "value of an atomic call without alone_if_unreachable",
+        bytes, most);
+}
+
+void check_added_tags(const crdt::Block* entry, const crdt::Tags& added) {
+  crdt::Tags tags = entry != nullptr ? entry->attributes().tags() : crdt::Tags{};
+  if (std::ranges::all_of(added, [&](crdt::Tag tag) { return tags.add(tag); })) return;
+  throw std::invalid_argument{"geolru: with the tags of this change, the entry would have more than " +
+                              std::to_string(crdt::Tags::size_max) +
+                              "; replace it by a set, which names all"};
+}
+
+crdt::Decision Core::execute_here(const crdt::Operation& operation, crdt::Execution how) {
+  how.lacks_nothing = true;
+  crdt::Decision decision = store.execute(operation, how, port.wall());
+  if (decision.outcome == crdt::Outcome::written) on_write({.stamp = decision.stamp, .wake = decision.wake});
+  return decision;
+}
+
+}  // namespace geolru

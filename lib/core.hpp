@@ -1,0 +1,142 @@
+// lib/core.hpp – the store of a cache, and the state that its calls share. Thread-safe.
+//
+// A Core has no thread, socket or clock, and reaches the engine through a Port. So the simulator runs the same
+// operations as a Cache does, in virtual time.
+#pragma once
+
+#include <atomic>
+
+#include <geolru/atomic.hpp>
+
+#include "crdt/store/store.hpp"
+#include "lib/async/turns.hpp"
+#include "lib/async/waits.hpp"
+#include "lib/config/entry_policy.hpp"
+#include "lib/load/failure_log.hpp"
+#include "lib/load/fetch_rate_limiter.hpp"
+#include "lib/load/flights.hpp"
+#include "lib/load/held_values.hpp"
+#include "lib/load/load_counts.hpp"
+#include "lib/load/refreshes.hpp"
+#include "lib/load/timing.hpp"
+#include "lib/role/role.hpp"
+#include "lib/write_throttle.hpp"
+
+namespace geolru {
+
+/// Maximum number of keys whose memory is prefetched together.
+inline constexpr std::size_t batch_keys_max = 16;
+/// Maximum number of asynchronous calls that wait for deciders or confirmations at the same time. Further calls
+/// queue, because the engine refuses calls beyond its own limit.
+inline constexpr std::size_t async_decisions_max = crdt::limits::atomic_calls_max / 2;
+
+/// Throws std::length_error.
+[[noreturn, gnu::cold]] void refuse_size(const char* what, std::size_t bytes, std::size_t most);
+/// Throws std::length_error.
+inline void check_key(std::string_view key) {
+  if (key.size() > crdt::limits::key_bytes_max) refuse_size("key", key.size(), crdt::limits::key_bytes_max);
+}
+/// Throws std::length_error if `value` is too long.
+inline void check_value(std::string_view value) {
+  if (value.size() > crdt::limits::value_bytes_max)
+    refuse_size("value", value.size(), crdt::limits::value_bytes_max);
+}
+
+class Core {
+ public:
+  /// `options` must be valid. `its_port` need not be constructed yet. `seed` starts the jitter of TTLs.
+  Core(const Options& options, const crdt::StoreOptions& store_options, crdt::Origin origin,
+       gossip::Port& its_port, std::uint64_t seed);
+  virtual ~Core() = default;
+  Core(const Core&) = delete;
+  Core& operator=(const Core&) = delete;
+
+  /// Called after each write to the store that has bypassed the engine.
+  virtual void on_write(const crdt::Written& written) = 0;
+  /// Returns the text of `Cache::why`.
+  [[nodiscard]] virtual std::string explain(std::string_view key) = 0;
+
+  /// Passes the result of a request to the call that waits for it. Ignores other outputs.
+  void answer(const gossip::Output& output);
+  /// Called when the engine has stopped. Ends all waits for other nodes. Later calls are those of a local cache.
+  void close_calls();
+
+  [[nodiscard]] Role& role() const { return *role_.load(std::memory_order_acquire); }
+  [[nodiscard]] bool is_closed() const { return closed_.load(std::memory_order_acquire); }
+  /// Returns true if no other node can take part in a call.
+  [[nodiscard]] bool is_local() const { return !replicated || is_closed(); }
+  /// Returns false in a cache that never asks other nodes for values, and after close_calls().
+  [[nodiscard]] bool may_ask() const { return fetch_timeout != crdt::Ms::zero() && !is_closed(); }
+  template <typename Id = gossip::CallId>
+  [[nodiscard]] Id next_id() {
+    return Id{++last_id_};
+  }
+
+  /// Returns a request with a new id. `loads` is true if the caller runs a loader unless the value is found.
+  [[nodiscard]] gossip::FetchRequest fetch_request(const Miss& miss, bool loads);
+  /// Counts the time since a call began to wait for other nodes.
+  void note_wait(std::chrono::microseconds since) {
+    waited_us += static_cast<std::uint64_t>((port.uptime() - since).count());
+  }
+  /// Called after a hit, or with the entry that a miss has found. Returns an attempt if the caller should refresh it.
+  [[nodiscard]] std::optional<Refreshes::Attempt> try_refresh(const crdt::Block& hit, bool is_found = false) {
+    return is_closed() ? std::nullopt : refreshes.try_begin(hit, is_found);
+  }
+  /// Called after a read of `key`. Returns an attempt if the caller should verify its entry, even a negative one.
+  [[nodiscard]] std::optional<Refreshes::Attempt> try_verify(std::string_view key, double share,
+                                                             const crdt::Block* found = nullptr);
+  /// Treats the entry that a miss has found like a hit, since this node may never read it again. It may be null.
+  [[nodiscard]] std::optional<Refreshes::Attempt> try_renew(std::string_view key, const crdt::Block* found,
+                                                            const SetOptions& options);
+
+  /// Takes checked arguments.
+  [[nodiscard]] gossip::CallRequest set_request(std::string_view key, std::string_view value,
+                                                const SetOptions& options);
+  /// Completes an atomic call with the terms of a new entry. Throws std::length_error for a key that is too long,
+  /// and std::invalid_argument for bad options.
+  [[nodiscard]] gossip::CallRequest prepare(crdt::Operation operation, const AtomicOptions& options);
+  /// Throws std::length_error if an atomic call with these terms cannot write a value of this size.
+  void check_atomic_value(std::size_t bytes, const gossip::CallTerms& terms) const;
+  /// Executes an operation on this node's store alone.
+  [[nodiscard]] crdt::Decision execute_here(const crdt::Operation& operation, crdt::Execution how);
+
+  crdt::Store store;
+  gossip::Port& port;
+  WriteThrottle throttle{store};
+  const EntryPolicy policy;
+  const HeldValues held{store, port};
+  const HomeProcess home;
+  const std::string region;
+  const bool replicated, confirms_writes, serves_followers;
+  /// The defaults of atomic calls. Their `reach` is that of fetches too.
+  const gossip::CallTerms defaults;
+  /// `peers_timeout` limits a member's fetch, and `fetch_timeout` the caller's wait for it. Zero turns fetches off.
+  const crdt::Ms load_wait, peers_timeout, fetch_timeout;
+
+  Flights flights{store, port};
+  Refreshes refreshes{store, port};
+  Verifications verifications{store, port};
+  FailureLog failure_log{port};
+  LoadCounts counts;
+  LoadTime load_time;
+  FetchRateLimiter background_fetches;
+  std::atomic<std::uint64_t> waited_us{0};
+  Turns decision_turns{async_decisions_max};
+  Waits<gossip::FetchId, gossip::FetchEnded> fetches;
+  Waits<gossip::ClaimId, gossip::Claimed> claims;
+  Waits<gossip::CallId, gossip::Decision> decisions;
+  Waits<gossip::CallId, gossip::Confirmed> confirmations;
+
+ protected:
+  alignas(64) std::atomic<std::uint64_t> last_id_{0};
+
+ private:
+  alignas(64) std::atomic<bool> closed_{false};
+  const std::unique_ptr<Role> member_ = make_member_role(*this), follower_;
+  std::atomic<Role*> role_;
+};
+
+/// Throws std::invalid_argument if the tags of `entry`, which may be null, and `added` exceed the limit together.
+void check_added_tags(const crdt::Block* entry, const crdt::Tags& added);
+
+}  // namespace geolru

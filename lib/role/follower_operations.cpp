@@ -1,0 +1,72 @@
+#include "lib/role/follower_operations.hpp"
+
+namespace geolru {
+
+Updating::Updating(Core& core, std::string_view key, ValueChange change, const SetOptions& options)
+    : core_{core},
+      change_{std::move(change)},
+      request_{core.prepare({.key = key,
+                             .condition = crdt::Operation::Condition::unchanged,
+                             .action = crdt::Operation::Action::set,
+                             .keeps_expiry = options.keep_ttl},
+                            {.set = options, .alone = true})},
+      looking_{std::in_place, core, key} {}
+
+Poll Updating::poll(Waker& waker) {
+  if (looking_) {
+    if (const Poll until = looking_->poll(waker)) return until;
+    const crdt::BlockRef held = looking_->result();
+    looking_.reset();
+    attempt(held.get());
+  }
+  while (asking_) {
+    if (const Poll until = asking_->poll(waker)) return until;
+    const gossip::Decision decision = asking_->result();
+    asking_.reset();
+    if (decision.outcome == crdt::Outcome::written || is_erasing_) {
+      written_ = decision.stamp;
+    } else if (decision.outcome == crdt::Outcome::conflict) {
+      attempt(decision.entry.get());
+    } else {
+      // The member could not apply the update. Erases the key, so that the old value is no longer served.
+      is_erasing_ = true;
+      asking_.emplace(
+          core_, gossip::CallRequest{.id = core_.next_id(), .terms = {.confirms = core_.confirms_writes}},
+          gossip::errand::Erase{{core_.store.hash(request_.operation.key)}});
+    }
+  }
+  return finished;
+}
+
+void Updating::attempt(const crdt::Block* held) {
+  const std::optional<std::string> value = change_(plain_value(held));
+  if (core_.home.is_inherited()) refuse_inherited();
+  if (!value) return;
+  gossip::CallRequest request = request_;
+  core_.check_atomic_value(value->size(), request.terms);
+  request.id = core_.next_id();
+  request.terms.is_update = true;
+  crdt::Operation& operation = request.operation;
+  operation.seen = crdt::identify_entry(held);
+  operation.value = *value;
+  // `keeps_expiry` would also keep the refresh time and the stale period, which a member's `update` drops.
+  if (operation.keeps_expiry && held != nullptr &&
+      (held->attributes().refresh_after() || held->attributes().fresh_for())) {
+    operation.keeps_expiry = false;
+    operation.expires = held->fresh_until();
+    operation.entry = {};
+  }
+  if (held != nullptr && operation.entry.tags.empty()) operation.entry.tags = held->attributes().tags();
+  asking_.emplace(core_, request);
+}
+
+Touching::Touching(Core& core, const crdt::Operation& operation, crdt::Ms slack)
+    : held_{core.store.get_held(operation.key, core.port.wall())} {
+  const crdt::Ms added = held_ ? core.port.wall() + operation.ttl - held_->fresh_until() : crdt::Ms::max();
+  const bool is_slight = added >= crdt::Ms::zero() && added < slack && !held_->is_absent();
+  if (is_slight || operation.key.size() > crdt::limits::key_bytes_max) return;
+  asking_.emplace(core, gossip::CallRequest{
+                            core.next_id(), operation, {.reach = gossip::Reach::region, .is_alone = true}});
+}
+
+}  // namespace geolru

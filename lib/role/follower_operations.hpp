@@ -1,0 +1,69 @@
+// lib/role/follower_operations.hpp – a follower's look-up, `update` and `touch` as polled operations (see
+// wakeup.hpp). Each is used by one thread at a time. The keys must outlive them.
+#pragma once
+
+#include "lib/atomic/operations.hpp"
+
+namespace geolru {
+
+/// Returns the entry that the follower or its member holds, or null.
+class Looking {
+ public:
+  using Result = crdt::BlockRef;
+
+  Looking(Core& core, std::string_view key)
+      : core_{core}, key_{key}, entry_{core.store.get_unused(key, core.port.wall())} {}
+
+  [[nodiscard]] Poll poll(Waker& waker) {
+    if (entry_ && !fetching_) return finished;
+    const Miss miss{.key = key_, .value = &value_, .block = &entry_, .takes_hash = true, .is_look = true};
+    if (!fetching_) fetching_.emplace(core_, std::span{&miss, 1}, Fetching::Then::returns, waker);
+    return fetching_->poll();
+  }
+  [[nodiscard]] Result result() { return entry_ && !entry_->is_absent() ? std::move(entry_) : Result{}; }
+
+ private:
+  Core& core_;
+  const std::string_view key_;
+  crdt::BlockRef entry_;
+  std::optional<Value> value_;
+  std::optional<Fetching> fetching_;
+};
+
+/// Has the member swap in the changed value, and repeats that after each conflict. The result is the stamp of
+/// the write, or nullopt if the change has declined. An exception of the change leaves poll().
+class Updating {
+ public:
+  using Result = std::optional<crdt::Stamp>;
+
+  Updating(Core& core, std::string_view key, ValueChange change, const SetOptions& options);
+  [[nodiscard]] Poll poll(Waker& waker);
+  [[nodiscard]] Result result() const { return written_; }
+
+ private:
+  void attempt(const crdt::Block* held);
+
+  Core& core_;
+  const ValueChange change_;
+  const gossip::CallRequest request_;
+  std::optional<Looking> looking_;
+  std::optional<Asking> asking_;
+  bool is_erasing_ = false;
+  Result written_;
+};
+
+/// Has the member change an entry's TTL, unless the follower's copy shows that this would add less than `slack`.
+class Touching {
+ public:
+  using Result = crdt::BlockRef;
+
+  Touching(Core& core, const crdt::Operation& operation, crdt::Ms slack);
+  [[nodiscard]] Poll poll(Waker& waker) { return asking_ ? asking_->poll(waker) : finished; }
+  [[nodiscard]] Result result() { return asking_ ? asking_->result().entry : std::move(held_); }
+
+ private:
+  crdt::BlockRef held_;
+  std::optional<Asking> asking_;
+};
+
+}  // namespace geolru

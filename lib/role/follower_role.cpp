@@ -1,0 +1,123 @@
+// lib/role/follower_role.cpp – the calls of a follower, which sends them to the member that serves it.
+#include <list>
+#include <stdexcept>
+
+#include "lib/atomic/running.hpp"
+#include "lib/load/follower_load.hpp"
+#include "lib/role/follower_operations.hpp"
+
+namespace geolru {
+namespace {
+
+class FollowerRole final : public Role {
+ public:
+  explicit FollowerRole(Core& core) : core_{core} {}
+
+  [[nodiscard]] bool has_member() const override { return true; }
+
+  crdt::Stamp set(Pairs entries, const SetOptions& options) override {
+    constexpr std::size_t sets_at_once = 1'024, bytes_at_once = std::size_t{4} << 20;
+    crdt::Stamp last;
+    Sleeper sleeper{true};
+    while (!entries.empty()) {
+      std::list<Asking> sets;
+      for (std::size_t bytes = 0; !entries.empty() && sets.size() < sets_at_once && bytes < bytes_at_once;
+           entries = entries.subspan(1)) {
+        gossip::CallRequest request =
+            core_.set_request(entries.front().first, entries.front().second, options);
+        bytes += entries.front().second.size();
+        request.terms.confirms = core_.confirms_writes && entries.size() == 1;
+        request.terms.is_followed =
+            entries.size() > 1 && sets.size() + 1 < sets_at_once && bytes < bytes_at_once;
+        if (!sets.emplace_back(core_, request, gossip::errand::Set{}).poll(sleeper)) sets.pop_back();
+      }
+      for (Asking& each : sets) {
+        sleeper.block_on([&] { return each.poll(sleeper); });
+        last = each.result().stamp;
+      }
+    }
+    return last;
+  }
+
+  crdt::Stamp erase(std::span<const std::string_view> keys) override {
+    crdt::Stamp last;
+    while (!keys.empty()) {
+      gossip::errand::Erase some;
+      for (; !keys.empty() && some.hashes.size() < crdt::limits::records_per_frame_max;
+           keys = keys.subspan(1))
+        some.hashes.push_back(core_.store.hash(keys.front()));
+      last = send(std::move(some), keys.empty());
+    }
+    return last;
+  }
+
+  crdt::Stamp erase_group(crdt::KeyHash hash) override { return send({{hash}}, true); }
+
+  std::optional<crdt::Stamp> update(std::string_view key, const crdt::Block*, const ValueChange& change,
+                                    const SetOptions& options) override {
+    return run_blocking<Updating>(core_, key, change, options);
+  }
+
+  std::optional<crdt::Stamp> try_write(const crdt::Operation&, const gossip::Errand&) override {
+    return std::nullopt;
+  }
+
+  crdt::BlockRef touch(const crdt::Operation& operation, crdt::Ms slack) override {
+    return run_blocking<Touching>(core_, operation, slack);
+  }
+
+  void look(std::span<Miss> misses) override {
+    for (Miss& miss : misses) miss.is_look = true;
+    fetch_blocking(core_, misses);
+  }
+
+  std::optional<crdt::Ms> ttl(std::string_view key) override {
+    const crdt::BlockRef entry = run_blocking<Looking>(core_, key);
+    return plain_value(entry.get()) ? std::optional{core_.held.ttl_of(*entry)} : std::nullopt;
+  }
+
+  KeyPresence presence(std::string_view) override { return KeyPresence::unknown; }
+
+  /// A follower may get no invalidation for a key that it no longer stores.
+  bool is_current(const crdt::Block& entry) override {
+    return core_.store.get_unused(entry.key(), core_.port.wall()) && core_.held.is_latest(entry);
+  }
+
+  void require_all_keys() const override {
+    throw std::logic_error{"geolru: a follower sees only the keys that it has read; call this on a member"};
+  }
+
+  bool is_worth_fetching(const Miss&) override { return true; }
+  /// The engine has already checked the version.
+  bool may_return(const gossip::FetchEnded& ended) override {
+    return core_.held.is_unexpired(*ended.record.block);
+  }
+
+  /// Sends the request of `Cache::get`. If the member lacks the value, it fetches it in the background.
+  void fetch_in_background(std::string_view key) override {
+    if (!core_.background_fetches.may_ask(core_.store.hash(key), core_.port.steady())) return;
+    const gossip::FetchRequest request =
+        core_.fetch_request({.key = key, .value = nullptr, .is_look = true}, false);
+    core_.port.fetch({&request, 1});
+  }
+
+  std::unique_ptr<KeyLoad> load(const Miss& miss, const SetOptions& options, Waker& waker,
+                                std::optional<Refreshes::Attempt> refresh) override {
+    return std::make_unique<FollowerLoad>(core_, miss, options, waker, std::move(refresh));
+  }
+
+ private:
+  crdt::Stamp send(gossip::errand::Erase erase, bool is_last) {
+    const gossip::CallRequest request{.id = core_.next_id(),
+                                      .terms = {.confirms = core_.confirms_writes && is_last}};
+    return run_blocking<Asking>(core_, request, std::move(erase)).stamp;
+  }
+
+  Core& core_;
+};
+
+}  // namespace
+
+std::unique_ptr<Role> make_follower_role(Core& core) { return std::make_unique<FollowerRole>(core); }
+
+}  // namespace geolru

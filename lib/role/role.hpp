@@ -1,0 +1,67 @@
+// lib/role/role.hpp – the steps of a cache's calls that differ between a member and a follower. Thread-safe.
+//
+// A member writes to its own store, and hears of every write. A follower holds only what it has read, and has a
+// member execute its calls. A local cache is a member without peers, and so is any cache once it is closed. The
+// methods take checked arguments. Unless their comments say otherwise, they may block.
+#pragma once
+
+#include <geolru/cache.hpp>
+
+#include "lib/async/wakeup.hpp"
+#include "lib/load/miss.hpp"
+#include "lib/load/refreshes.hpp"
+
+namespace geolru {
+
+class Core;
+class KeyLoad;
+
+class Role {
+ public:
+  using Pairs = std::span<const std::pair<std::string_view, std::string_view>>;
+
+  virtual ~Role() = default;
+  /// Returns true if writes and the misses of `get` wait for a member.
+  [[nodiscard]] virtual bool has_member() const = 0;
+
+  /// These return the stamp of their last write, and apply `Options::confirm_writes`.
+  virtual crdt::Stamp set(Pairs entries, const SetOptions& options) = 0;
+  virtual crdt::Stamp erase(std::span<const std::string_view> keys) = 0;
+  /// Erases the entries of a tag, or all entries for crdt::clear_hash.
+  virtual crdt::Stamp erase_group(crdt::KeyHash hash) = 0;
+  /// `copy` is null, or the entry that the caller has fetched.
+  virtual std::optional<crdt::Stamp> update(std::string_view key, const crdt::Block* copy,
+                                            const ValueChange& change, const SetOptions& options) = 0;
+  /// Executes a set or an erase of one key without blocking. Returns nullopt if a member must do that.
+  virtual std::optional<crdt::Stamp> try_write(const crdt::Operation& operation,
+                                               const gossip::Errand& errand) = 0;
+  /// Returns the key's entry after the touch, or null.
+  virtual crdt::BlockRef touch(const crdt::Operation& operation, crdt::Ms slack) = 0;
+
+  /// Handles the misses of `get`.
+  virtual void look(std::span<Miss> misses) = 0;
+  [[nodiscard]] virtual std::optional<crdt::Ms> ttl(std::string_view key) = 0;
+
+  // The remaining methods do not block.
+
+  /// Returns what is known of a key that this node does not hold.
+  [[nodiscard]] virtual KeyPresence presence(std::string_view key) = 0;
+  [[nodiscard]] virtual bool is_current(const crdt::Block& entry) = 0;
+  /// Throws std::logic_error unless this node hears of every key.
+  virtual void require_all_keys() const = 0;
+  /// Returns whether another node may give the value. If not, fills in a value that came since the miss.
+  [[nodiscard]] virtual bool is_worth_fetching(const Miss& miss) = 0;
+  /// Returns whether a call may return the entry that it has fetched, although the store lacks it.
+  [[nodiscard]] virtual bool may_return(const gossip::FetchEnded& ended) = 0;
+  /// Asks other nodes for a value, for the benefit of later reads.
+  virtual void fetch_in_background(std::string_view key) = 0;
+  /// Returns a load that gets its permission and stores its result in this role's way. See KeyLoad's constructor.
+  [[nodiscard]] virtual std::unique_ptr<KeyLoad> load(
+      const Miss& miss, const SetOptions& options, Waker& waker,
+      std::optional<Refreshes::Attempt> refresh = std::nullopt) = 0;
+};
+
+[[nodiscard]] std::unique_ptr<Role> make_member_role(Core& core);
+[[nodiscard]] std::unique_ptr<Role> make_follower_role(Core& core);
+
+}  // namespace geolru
