@@ -76,15 +76,15 @@ class Backend:
     def _place_of(self, key: str, found: Mapping[str, Any]) -> str:
         return key + self._suffix if key + self._suffix in found or self._is_rivals(key) else key
 
-    def _fetch(self, keys: list[str]) -> Steps[dict[str, Any]]:
-        yield (fetch := Fetch(self._cache, keys, self._reach))
-        return fetch.found
+    def _fetch(self, keys: list[str], reach: Reach | None = None) -> Fetch:
+        return Fetch(lambda: self._cache.fetch_many(keys, reach=reach or self._reach),
+                     lambda: self._cache.afetch_many(keys, reach=reach or self._reach))
 
     def _places(self, keys: list[str]) -> Steps[list[str]]:
         """Returns the key under which each of `keys` is written."""
         if not self._suffix:
             return keys
-        found = yield from self._fetch(self._candidates(keys))
+        found = yield self._fetch(self._candidates(keys))
         return [self._place_of(key, found) for key in keys]
 
     def _values(self, keys: list[str], found: Mapping[str, Any]) -> dict[str, Any]:
@@ -106,7 +106,7 @@ class Backend:
 
     def _find(self, key: str) -> Steps[tuple[str, bool]]:
         """Fetches a key before a change. Returns its place, and whether it has a value."""
-        found = yield from self._fetch(self._candidates([key]))
+        found = yield self._fetch(self._candidates([key]))
         return self._place_of(key, found), bool(self._values([key], found))
 
     # -- Writing -------------------------------------------------------------------------------------------
@@ -258,11 +258,10 @@ class Backend:
     def delete_many(self, keys: list[str]) -> Steps[bool]:
         """Erases the keys on every node, and returns whether this one, or its member, held any."""
         if self._suffix:
-            yield from self._fetch(keys)
+            yield self._fetch(keys)
         places = [place for place in self._candidates(keys) if not self._is_rivals(place)]
         if self._cache._own().follows:
-            yield (fetch := Fetch(self._cache, places, "region"))
-            was_held = bool(fetch.found)
+            was_held = bool((yield self._fetch(places, "region")))
         else:
             was_held = any(place in self._cache for place in places)
         if places:

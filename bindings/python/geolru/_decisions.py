@@ -1,28 +1,22 @@
 """The atomic calls as generators, which yield each request that they wait for, for threads and tasks."""
 import enum
-from collections.abc import Callable, Generator, Iterable
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, cast
+from collections.abc import Awaitable, Callable, Generator, Iterable
+from typing import Any, Literal, NamedTuple, TypeVar, cast
 
 from . import _codecs, _core
-from ._options import EntryOptions, Key, Reach, WriteToken
+from ._options import EntryOptions, Key, WriteToken
 from ._replica import MISSING, Replica
 
-if TYPE_CHECKING:
-    from ._reading import Reading
 
+class Fetch(NamedTuple):
+    """The step that fetches keys, for a thread and for a task. Its `yield` returns the values found."""
 
-class Fetch:
-    """The step that fetches keys. Its result is `found`."""
-
-    def __init__(self, cache: "Reading", keys: list[str], reach: Reach | None) -> None:
-        self.cache = cache
-        self.keys = keys
-        self.reach = reach
-        self.found: dict[str, Any] = {}
+    run: Callable[[], dict[str, Any]]
+    arun: Callable[[], Awaitable[dict[str, Any]]]
 
 
 R = TypeVar("R")
-Steps = Generator[_core.Pending | Fetch, None, R]
+Steps = Generator[_core.Pending | Fetch, Any, R]
 
 _WRITTEN, _DECLINED, _UNREACHABLE, _UNKNOWN = range(4)
 
@@ -68,25 +62,27 @@ class _Result(NamedTuple):
 
 
 def run(replica: Replica, steps: Steps[R]) -> R:
+    found: object = None
     while True:
         try:
-            pending = next(steps)
+            pending, found = steps.send(found), None
         except StopIteration as end:
             return cast(R, end.value)
         if isinstance(pending, Fetch):
-            pending.found = pending.cache.fetch_many(pending.keys, reach=pending.reach)
+            found = pending.run()
         else:
             replica.blocking(cast(_core.Call, pending)).wait()
 
 
 async def arun(replica: Replica, steps: Steps[R]) -> R:
+    found: object = None
     while True:
         try:
-            pending = next(steps)
+            pending, found = steps.send(found), None
         except StopIteration as end:
             return cast(R, end.value)
         if isinstance(pending, Fetch):
-            pending.found = await pending.cache.afetch_many(pending.keys, reach=pending.reach)
+            found = await pending.arun()
         else:
             await replica.end_of(cast(_core.Call, pending))
 
