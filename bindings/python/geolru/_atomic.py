@@ -38,7 +38,7 @@ class Atomic(Base):
 
     async def atouch(self, key: Key, ttl: Duration, *, slack: float = 1 / 16, renews: bool = False) -> bool:
         """`touch` for asyncio."""
-        if self._own().follows:
+        if self._own().role.writes_wait:
             return await asyncio.to_thread(self.touch, key, ttl, slack=slack, renews=renews)
         return self.touch(key, ttl, slack=slack, renews=renews)
 

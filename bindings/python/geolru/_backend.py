@@ -260,10 +260,10 @@ class Backend:
         if self._suffix:
             yield self._fetch(keys)
         places = [place for place in self._candidates(keys) if not self._is_rivals(place)]
-        if self._cache._own().follows:
-            was_held = bool((yield self._fetch(places, "region")))
-        else:
+        if self._cache._own().role.has_own_entries:
             was_held = any(place in self._cache for place in places)
+        else:
+            was_held = bool((yield self._fetch(places, "region")))
         if places:
             yield from _decisions.erase(self._cache._own(), places)
         return was_held

@@ -46,7 +46,7 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
                      if (row := _terms.encoded(replica, result, options, terms)))
 
     replica.join(keys)
-    hits = set(filter(replica.node.peek if replica.follows else replica.node.contains, keys))
+    hits = set(filter(replica.node.contains if replica.role.has_own_entries else replica.node.peek, keys))
     try:
         held = replica.node.load_many(keys, load_rows, options)
     except _core.Abandoned:

@@ -104,7 +104,7 @@ def written(replica: Replica, writes: list[_core.Pending], confirms: bool = Fals
     """Waits for one write or more, and with `confirms` or `confirm_writes` for their confirmation."""
     yield from (write for write in writes if not write.has_ended())
     token = writes[-1].token()
-    is_confirmed = replica.follows and replica.confirms_writes  # The member has done that before it answered.
+    is_confirmed = replica.role.writes_wait and replica.confirms_writes
     if (confirms or replica.confirms_writes) and not is_confirmed:
         yield from confirm(replica, token)
     return token

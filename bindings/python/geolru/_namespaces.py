@@ -25,7 +25,7 @@ def erase(replica: Replica, tag: str, prefixes: Iterable[str],
     """
     node = replica.node
     token = node.erase_tag(tag)
-    for prefix in () if replica.follows else prefixes:
+    for prefix in prefixes if replica.role.has_own_entries else ():
         position: int | None = 0
         while position is not None:
             found, position = node.scan(position, _SCAN_STEP, prefix)

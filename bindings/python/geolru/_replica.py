@@ -10,7 +10,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 from . import _core, _process
 from ._codecs import Codec, Raw
@@ -67,13 +67,27 @@ class GreenCall:
                 promise.abandon()
 
 
+class Role(NamedTuple):
+    """What a follower does differently from other nodes. No other code asks whether a node follows."""
+
+    # An early miss waits until the node is ready. A follower's calls wait for its first link by themselves.
+    joins: bool
+    is_ready_alone: bool  # The node becomes ready even if it finds no peer.
+    writes_wait: bool  # A write waits for a member, which has applied `confirm_writes` before it answers.
+    has_own_entries: bool  # The node can scan, and knows what it holds without asking a member.
+
+
+_MEMBER = Role(joins=True, is_ready_alone=True, writes_wait=False, has_own_entries=True)
+_FOLLOWER = Role(joins=False, is_ready_alone=False, writes_wait=True, has_own_entries=False)
+
+
 class Replica:
     def __init__(self, options: _core.Options, codec: Codec, log: Log, local: bool) -> None:
         self.process = _process.current()
         self.codec = codec
         self.mailbox = self.process.calls.mailbox
         summary = options.summary()
-        self.follows: bool = summary["follow"] and not local
+        self.role = _FOLLOWER if summary["follow"] and not local else _MEMBER
         self.serves_stale: bool = summary["stale_if_error"] > 0
         self.confirms_writes: bool = summary["confirm_writes"] and summary["replicated"]
         self.empty_ttl = milliseconds("empty_ttl", summary["empty_ttl"])
@@ -90,8 +104,7 @@ class Replica:
         if self.has_threads:
             self.process.log.start()
             self.process.calls.start()
-        # A follower's calls wait for its first link by themselves.
-        self.is_joining = summary["replicated"] and not local and not self.follows
+        self.is_joining = summary["replicated"] and not local and self.role.joins
         self._joined_by = time.monotonic() + min(_JOINING_MAX, summary["connect_timeout"])
 
     def close(self) -> None:
@@ -100,7 +113,7 @@ class Replica:
 
     def discard(self, key: Key) -> None:
         """Erases a key. A follower does not wait, since its link keeps later calls behind the erase."""
-        if self.follows:
+        if self.role.writes_wait:
             self.node.begin_write(key, None, None)
         else:
             self.node.erase(key)

@@ -49,5 +49,5 @@ class LRUCacheDistributed(LRUCache):
                 "remote_address or local_address is beyond loopback, so a secret is required: set the "
                 "environment variable GEOLRU_SECRET to the same value on every node, for example to the "
                 "output of `openssl rand -base64 32`") from error
-        # A follower without a member never becomes ready.
-        self.cache.wait_ready(float(connection_timeout) / 1000 if self.cache._own().follows else None)
+        is_ready_alone = self.cache._own().role.is_ready_alone
+        self.cache.wait_ready(None if is_ready_alone else float(connection_timeout) / 1000)
