@@ -1,13 +1,16 @@
 """The calls of Cache for sliding expiry, confirmed writes, atomic calls and counters."""
 import asyncio
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Concatenate, ParamSpec
 
 from . import _decisions
 from ._base import Base, Tags
-from ._decisions import CallTerms, arun, run
+from ._decisions import CallTerms, R, Steps, arun, run
 from ._options import Duration, Key, WriteToken, entry_options, milliseconds
 from ._replica import Replica
+
+P = ParamSpec("P")
+_Call = Callable[Concatenate[Replica, Key, P], Steps[R]]
 
 
 def _terms(ttl: Duration | None, tags: Tags, timeout: Duration | None, alone_if_unreachable: bool,
@@ -17,15 +20,15 @@ def _terms(ttl: Duration | None, tags: Tags, timeout: Duration | None, alone_if_
 
 
 class Atomic(Base):
-    def _joined(self, key: Key) -> Replica:
+    def _decide(self, call: _Call[P, R], key: Key, *args: P.args, **kwargs: P.kwargs) -> R:
         replica = self._own()
         replica.join((key,))
-        return replica
+        return run(replica, call(replica, key, *args, **kwargs))
 
-    async def _ajoined(self, key: Key) -> Replica:
+    async def _adecide(self, call: _Call[P, R], key: Key, *args: P.args, **kwargs: P.kwargs) -> R:
         replica = self._own()
         await replica.ajoin((key,))
-        return replica
+        return await arun(replica, call(replica, key, *args, **kwargs))
 
     def touch(self, key: Key, ttl: Duration, *, slack: float = 1 / 16, renews: bool = False) -> bool:
         """Makes `key` expire `ttl` from now. Returns False if this node has no value. A follower may wait.
@@ -79,30 +82,26 @@ class Atomic(Base):
         independently. They raise Unreachable if the key's decider does not answer within `timeout`, which
         defaults to `fetch_timeout`. With `alone_if_unreachable`, this node then decides by itself.
         """
-        replica = self._joined(key)
         terms = _terms(ttl, tags, timeout, alone_if_unreachable)
-        return run(replica, _decisions.add(replica, key, value, terms))
+        return self._decide(_decisions.add, key, value, terms)
 
     async def aadd(self, key: Key, value: Any, ttl: Duration | None = None, *, tags: Tags = (),
                    timeout: Duration | None = None, alone_if_unreachable: bool = False) -> bool:
         """`add` for asyncio."""
-        replica = await self._ajoined(key)
         terms = _terms(ttl, tags, timeout, alone_if_unreachable)
-        return await arun(replica, _decisions.add(replica, key, value, terms))
+        return await self._adecide(_decisions.add, key, value, terms)
 
     def take(self, key: Key, default: Any = None, *, timeout: Duration | None = None,
              alone_if_unreachable: bool = False) -> Any:
         """Erases `key` and returns its value, which only one caller of the region gets."""
-        replica = self._joined(key)
         terms = _terms(None, (), timeout, alone_if_unreachable)
-        return run(replica, _decisions.take(replica, key, default, terms))
+        return self._decide(_decisions.take, key, default, terms)
 
     async def atake(self, key: Key, default: Any = None, *, timeout: Duration | None = None,
                     alone_if_unreachable: bool = False) -> Any:
         """`take` for asyncio."""
-        replica = await self._ajoined(key)
         terms = _terms(None, (), timeout, alone_if_unreachable)
-        return await arun(replica, _decisions.take(replica, key, default, terms))
+        return await self._adecide(_decisions.take, key, default, terms)
 
     def increment(self, key: Key, amount: int = 1, ttl: Duration | None = None, *, tags: Tags = (),
                   renews: bool = False, timeout: Duration | None = None,
@@ -111,47 +110,41 @@ class Atomic(Base):
 
         An absent key counts as 0, and is created with `ttl` and `tags`. Raises ValueError for other values.
         """
-        replica = self._joined(key)
         terms = _terms(ttl, tags, timeout, alone_if_unreachable, renews)
-        return run(replica, _decisions.increment(replica, key, amount, terms))
+        return self._decide(_decisions.increment, key, amount, terms)
 
     async def aincrement(self, key: Key, amount: int = 1, ttl: Duration | None = None, *, tags: Tags = (),
                          renews: bool = False, timeout: Duration | None = None,
                          alone_if_unreachable: bool = False) -> int:
         """`increment` for asyncio."""
-        replica = await self._ajoined(key)
         terms = _terms(ttl, tags, timeout, alone_if_unreachable, renews)
-        return await arun(replica, _decisions.increment(replica, key, amount, terms))
+        return await self._adecide(_decisions.increment, key, amount, terms)
 
     def expire(self, key: Key, ttl: Duration, *, renews: bool = False, timeout: Duration | None = None,
                alone_if_unreachable: bool = False) -> bool:
         """Like `touch`, but without slack, and in order with the key's other atomic calls."""
-        replica = self._joined(key)
         terms = _terms(None, (), timeout, alone_if_unreachable, renews)
-        return run(replica, _decisions.expire(replica, key, milliseconds("ttl", ttl), terms))
+        return self._decide(_decisions.expire, key, milliseconds("ttl", ttl), terms)
 
     async def aexpire(self, key: Key, ttl: Duration, *, renews: bool = False, timeout: Duration | None = None,
                       alone_if_unreachable: bool = False) -> bool:
         """`expire` for asyncio."""
-        replica = await self._ajoined(key)
         terms = _terms(None, (), timeout, alone_if_unreachable, renews)
-        return await arun(replica, _decisions.expire(replica, key, milliseconds("ttl", ttl), terms))
+        return await self._adecide(_decisions.expire, key, milliseconds("ttl", ttl), terms)
 
     def modify(self, key: Key, function: Callable[[Any], Any], ttl: Duration | None = None, *,
                default: Any = None, tags: Tags = (), keep_ttl: bool = False, renews: bool = False,
                timeout: Duration | None = None, alone_if_unreachable: bool = False) -> Any:
         """Like `update`, but atomic in the region. Returns the new value, or after KEEP the old one."""
-        replica = self._joined(key)
         terms = _terms(ttl, tags, timeout, alone_if_unreachable, renews)
-        return run(replica, _decisions.modify_or(replica, key, function, default, keep_ttl, terms))
+        return self._decide(_decisions.modify_or, key, function, default, keep_ttl, terms)
 
     async def amodify(self, key: Key, function: Callable[[Any], Any], ttl: Duration | None = None, *,
                       default: Any = None, tags: Tags = (), keep_ttl: bool = False, renews: bool = False,
                       timeout: Duration | None = None, alone_if_unreachable: bool = False) -> Any:
         """`modify` for asyncio."""
-        replica = await self._ajoined(key)
         terms = _terms(ttl, tags, timeout, alone_if_unreachable, renews)
-        return await arun(replica, _decisions.modify_or(replica, key, function, default, keep_ttl, terms))
+        return await self._adecide(_decisions.modify_or, key, function, default, keep_ttl, terms)
 
     def count(self, name: Key, amount: int, window: Duration, *, timeout: Duration | None = None,
               alone_if_unreachable: bool = False) -> int:
@@ -159,14 +152,11 @@ class Atomic(Base):
 
         It never waits for another region. Counters are separate from keys, and `erase_tag(name)` resets one.
         """
-        replica = self._joined(name)
         terms = _terms(None, (), timeout, alone_if_unreachable)
-        return run(replica, _decisions.count(replica, name, amount, milliseconds("window", window), terms))
+        return self._decide(_decisions.count, name, amount, milliseconds("window", window), terms)
 
     async def acount(self, name: Key, amount: int, window: Duration, *, timeout: Duration | None = None,
                      alone_if_unreachable: bool = False) -> int:
         """`count` for asyncio."""
-        replica = await self._ajoined(name)
         terms = _terms(None, (), timeout, alone_if_unreachable)
-        steps = _decisions.count(replica, name, amount, milliseconds("window", window), terms)
-        return await arun(replica, steps)
+        return await self._adecide(_decisions.count, name, amount, milliseconds("window", window), terms)
