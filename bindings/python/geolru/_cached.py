@@ -54,6 +54,7 @@ class _Cached:
         self._cache = cache
         self._choices = choices
         self._function = function
+        self._is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
         self._owner: type | None = None
         self._warn = _warnings.Once(function, _warnings.AmbiguousKeyWarning)
         self.rules = Rules(function, choices.key, choices.ignore)
@@ -94,7 +95,7 @@ class _Cached:
             self._warn(text)
         return self._terms.decoder
 
-    def _blocking(self) -> tuple[Any, Any]:
+    def _blocking(self) -> Any:
         cache, function, terms, namespace = self._cache, self._function, self._terms, self._terms.namespace
         key_of, options_of, options = self._key_of, self._options_of, self._choices.options
         decoder: Any = MISSING
@@ -114,12 +115,9 @@ class _Cached:
             compute = functools.partial(function, *args, **kwargs)
             return _thread_loads.complete(cache, key, compute, chosen, terms, begun)
 
-        def refresh(*args: Any, **kwargs: Any) -> Any:
-            return _thread_loads.get_or_load(cache, *self._reload(args, kwargs))
+        return call
 
-        return call, refresh
-
-    def _asynchronous(self) -> tuple[Any, Any]:
+    def _asynchronous(self) -> Any:
         cache, function, terms = self._cache, self._function, self._terms
         key_of, options_of, options = self._key_of, self._options_of, self._choices.options
         prepare = functools.cache(self._prepare)
@@ -131,20 +129,27 @@ class _Cached:
             compute = functools.partial(function, *args, **kwargs)
             return await _task_loads.get_or_load(cache, key, compute, chosen, terms)
 
-        async def refresh(*args: Any, **kwargs: Any) -> Any:
-            return await _task_loads.get_or_load(cache, *self._reload(args, kwargs))
+        return call
 
-        return call, refresh
-
-    def _reload(self, args: tuple[Any, ...],
-                kwargs: dict[str, Any]) -> tuple[Key, functools.partial[Any], EntryOptions | None, Terms]:
-        key = self._key_of(*args, **kwargs)
+    def _load(self, key: Key, args: tuple[Any, ...], kwargs: dict[str, Any], **changes: Any) -> Any:
+        """Calls `get_or_load` with changed terms. For a coroutine function, the result must be awaited."""
         options = self._options_of(*args, **kwargs) if self._options_of else self._choices.options
-        self._results.erase_key_of_0_2(key, (args, kwargs))
-        return (key, functools.partial(self._function, *args, **kwargs), options,
-                dataclasses.replace(self._terms, reloads=True))
+        get_or_load: Any = _task_loads.get_or_load if self._is_async else _thread_loads.get_or_load
+        return get_or_load(self._cache, key, functools.partial(self._function, *args, **kwargs), options,
+                           dataclasses.replace(self._terms, **changes))
 
-    def _sharing(self, is_async: bool) -> Any:
+    def _refreshing(self) -> Any:
+        def refresh(*args: Any, **kwargs: Any) -> Any:
+            key = self._key_of(*args, **kwargs)
+            self._results.erase_key_of_0_2(key, (args, kwargs))
+            return self._load(key, args, kwargs, reloads=True)
+
+        async def arefresh(*args: Any, **kwargs: Any) -> Any:
+            return await refresh(*args, **kwargs)
+
+        return arefresh if self._is_async else refresh
+
+    def _sharing(self) -> Any:
         """Returns the wrapper for `copy=False`. With simple arguments, a hit makes no key."""
         cache, shelf, rows, unused = self._cache, self._shelf, self._shelf.rows, self.rules.unused_places()
         share = (self._choices.options or NO_OPTIONS).verify_share
@@ -155,11 +160,7 @@ class _Cached:
 
         def load(key: Key, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
             prepare()
-            options = self._options_of(*args, **kwargs) if self._options_of else self._choices.options
-            terms = dataclasses.replace(self._terms,
-                                        typed=ShelfCodec(shelf, key, self._typed or cache._codec))
-            get_or_load: Any = _task_loads.get_or_load if is_async else _thread_loads.get_or_load
-            return get_or_load(cache, key, functools.partial(self._function, *args, **kwargs), options, terms)
+            return self._load(key, args, kwargs, typed=ShelfCodec(shelf, key, self._typed or cache._codec))
 
         def call(*args: Any, **kwargs: Any) -> Any:
             if (value := reuse_call(rows, args, kwargs, unused)) is not MISSING:
@@ -181,15 +182,12 @@ class _Cached:
                 shelf.alias(call_of(args, kwargs, unused), key)
             return value
 
-        return acall if is_async else call
+        return acall if self._is_async else call
 
     def wrapper(self) -> Any:
-        is_async = any(map(inspect.iscoroutinefunction, (self._function, type(self._function).__call__)))
-        call, refresh = self._asynchronous() if is_async else self._blocking()
-        if not self._choices.copy:
-            call = self._sharing(is_async)
-        wrapper: Any = functools.wraps(self._function)(call)
-        wrapper.refresh = refresh
+        make = self._asynchronous if self._is_async else self._blocking
+        wrapper: Any = functools.wraps(self._function)(make() if self._choices.copy else self._sharing())
+        wrapper.refresh = self._refreshing()
         for name in ("ainvalidate", "cache_key", "invalidate", "invalidate_all", "set"):
             setattr(wrapper, name, getattr(self._results, name))
         return wrapper

@@ -79,10 +79,6 @@ _receivers: dict[int, _Receiver] = {}
 _databases: weakref.WeakKeyDictionary[type, object] = weakref.WeakKeyDictionary()
 
 
-def _forget(identity: int, _: object) -> None:
-    _receivers.pop(identity, None)
-
-
 class KeyWriter:
     """Calls `on_left_out(description)` for each attribute that it cannot write."""
 
@@ -235,7 +231,7 @@ def _read_once(receiver: Any, is_whole: bool) -> _Receiver:
     known = _Receiver(text, is_whole, left_out)
     # A row without a primary key gets one at its flush.
     if type(receiver).__weakrefoffset__ and not _objects.is_row(receiver):
-        reference = weakref.ref(receiver, functools.partial(_forget, id(receiver)))
+        reference = weakref.ref(receiver, functools.partial(_receivers.pop, id(receiver)))
         _receivers[id(receiver)] = known._replace(reference=reference)
         with contextlib.suppress(Exception):
             _keys_0_2.of_receiver(receiver)  # It remembers the attributes of this moment, too.

@@ -63,10 +63,6 @@ def canonical(value: Any) -> str:
 _receivers: dict[int, tuple[weakref.ref[Any], str]] = {}
 
 
-def _forget(identity: int, _: object) -> None:
-    _receivers.pop(identity, None)
-
-
 def _of_attribute(value: Any) -> str:
     try:
         return canonical(value)
@@ -100,7 +96,8 @@ def of_receiver(receiver: Any) -> str:
             continue
     text = shortened(f"{name_of(type(receiver))}<{','.join(parts)}>")
     if type(receiver).__weakrefoffset__:
-        _receivers[id(receiver)] = weakref.ref(receiver, functools.partial(_forget, id(receiver))), text
+        reference = weakref.ref(receiver, functools.partial(_receivers.pop, id(receiver)))
+        _receivers[id(receiver)] = reference, text
     return text
 
 
