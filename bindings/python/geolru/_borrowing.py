@@ -5,9 +5,9 @@ import functools
 import inspect
 from typing import Any
 
-from . import _functions, _keys, _objects
+from . import _objects
 
-_SCALARS = (str, bytes, int, float, *_keys.SHOWN_AS_TEXT)
+_SCALARS = (*_objects.SCALARS, *_objects.SHOWN_AS_TEXT)
 
 
 def _is_frozen(kind: Any) -> bool:
@@ -23,7 +23,7 @@ def _is_frozen(kind: Any) -> bool:
 def is_immutable(value: Any) -> bool:
     """Returns True if neither the value nor anything in it can change. A proxy can change its target."""
     kind = type(value)
-    if kind in _keys.PLAIN or issubclass(kind, (type, enum.Enum)):
+    if kind in _objects.PLAIN or issubclass(kind, (type, enum.Enum)):
         return True
     if _is_frozen(kind):
         parts = [*(_objects.fields_of(value) or {}).values(), *_objects.attributes_of(value).values()]
@@ -48,10 +48,10 @@ def loader_borrows(call: functools.partial[Any]) -> bool:
 
     Loaders capture all kinds of lasting objects, so only those that can be closed count.
     """
-    captured = (getattr(call.func, "__self__", None), *_functions.closure_of(call.func).values())
+    captured = (getattr(call.func, "__self__", None), *_objects.closure_of(call.func).values())
     return _has_mutable_arguments(call) or any(
         hasattr(type(each), "close") or hasattr(type(each), "aclose")
-        for each in captured if not isinstance(each, _keys.INFRASTRUCTURE))
+        for each in captured if not isinstance(each, _objects.INFRASTRUCTURE))
 
 
 def borrows_nothing(call: functools.partial[Any]) -> bool:

@@ -9,7 +9,7 @@ import zoneinfo
 from collections.abc import Callable
 from typing import Any
 
-from . import _keys
+from . import _objects
 
 START = b"\xc1"
 REBUILT = 1  # The declared type rebuilds the content. Without this flag, the content is the result.
@@ -53,7 +53,7 @@ def _moment(parts: list[Any]) -> Any:
     return reading.replace(tzinfo=tzinfo, fold=fold)
 
 
-PARSERS: dict[Any, Callable[[Any], Any]] = {kind: kind for kind in _keys.SHOWN_AS_TEXT} | {
+PARSERS: dict[Any, Callable[[Any], Any]] = {kind: kind for kind in _objects.SHOWN_AS_TEXT} | {
     datetime.datetime: _datetime, datetime.date: datetime.date.fromisoformat, datetime.time: _time,
     datetime.timedelta: _timedelta}
 _FACTORIES = {each.__name__: each for each in (int, float, list, set, dict)}

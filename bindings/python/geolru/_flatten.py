@@ -14,7 +14,6 @@ from . import _codecs, _envelope, _keys, _objects, _shapes
 UNSET = "__unset__"
 """The entry of a model that lists the fields which were left at their defaults."""
 
-_SCALARS = (str, bytes, int, float)
 _TIMES = (datetime.datetime, datetime.time)
 _NAME_OF_OFFSET = re.compile(r"(UTC)?([+-][\d:.]+)?")
 
@@ -86,7 +85,7 @@ class Flattener:
     def flatten(self, value: Any) -> Any:
         """Goes by the value's own type. A value of an unknown type stays, and the codec refuses it."""
         kind = type(value)
-        if value is None or kind in _SCALARS:
+        if value is None or kind in _objects.SCALARS:
             return value
         if isinstance(value, enum.Enum):
             self.has_numbered_member |= _shapes.is_numbered(type(value))  # type: ignore
@@ -100,7 +99,7 @@ class Flattener:
                 value = sorted(value, key=lambda each: repr(Flattener(self._tags).flatten(each)))
             items = [self.flatten(each) for each in value]
             return _tag(kind.__name__, items) if self._tags and kind in (tuple, set, frozenset) else items
-        if isinstance(value, _keys.SHOWN_AS_TEXT):
+        if isinstance(value, _objects.SHOWN_AS_TEXT):
             self.needs_envelope |= isinstance(value, datetime.time) and isinstance(_zone(value), str)
             return _tagged_text(value) if self._tags and kind in _envelope.PARSERS else _text(value)
         if _objects.is_secret_class(kind):

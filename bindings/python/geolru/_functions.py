@@ -1,5 +1,4 @@
 """Inspects a cached function: its name in the cluster, its parameters, its closure and its annotations."""
-import contextlib
 import functools
 import hashlib
 import inspect
@@ -10,7 +9,7 @@ import typing
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from . import _keys
+from ._objects import INFRASTRUCTURE, closure_of
 
 if sys.version_info >= (3, 14):
     import annotationlib
@@ -42,23 +41,13 @@ def name_of(function: Any) -> str:
     return f"{module}.{getattr(function, '__qualname__', type(function).__qualname__)}"
 
 
-def closure_of(function: Any) -> dict[str, Any]:
-    """Returns the variables of enclosing functions that the function uses, and that have a value."""
-    variables = {}
-    if isinstance(function, types.FunctionType):
-        for name, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
-            with contextlib.suppress(ValueError):
-                variables[name] = cell.cell_contents
-    return variables
-
-
 def hidden_inputs(function: Any) -> str | None:
     """Describes what the function's result may depend on beside its arguments, and the remedy."""
     function = inspect.unwrap(function)
     variables = {
         name: value for name, value in closure_of(function).items()
         if name not in ("__class__", *function.__qualname__.split(".")[-2:])
-        and not isinstance(value, (types.ModuleType, *_keys.INFRASTRUCTURE))}
+        and not isinstance(value, (types.ModuleType, *INFRASTRUCTURE))}
     if not variables:
         return None
     text = f"the key leaves out the closure's variables ({', '.join(variables)}), so "

@@ -6,32 +6,19 @@ repr() would not do: it shows addresses, and the order of a set depends on the p
 import collections
 import contextlib
 import dataclasses
-import datetime
 import decimal
 import enum
-import fractions
 import functools
-import ipaddress
-import logging
-import pathlib
 import threading
 import uuid
 import weakref
 from collections.abc import Callable, Mapping, Set
 from typing import Any, NamedTuple
 
-from . import _core, _keys_0_2, _objects
+from . import _keys_0_2, _objects
 from ._keys_0_2 import name_of, shortened
+from ._objects import INFRASTRUCTURE, PLAIN, SCALARS, SHOWN_AS_TEXT
 
-PLAIN = frozenset({type(None), bool, int, float, complex, str, bytes, range})
-SHOWN_AS_TEXT = (
-    datetime.datetime, datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, fractions.Fraction,
-    pathlib.PurePath, uuid.UUID, ipaddress.IPv4Interface, ipaddress.IPv6Interface, ipaddress.IPv4Address,
-    ipaddress.IPv6Address, ipaddress.IPv4Network, ipaddress.IPv6Network)
-# No result depends on these, so a key leaves them out without a warning.
-INFRASTRUCTURE = (_core.Reader, logging.Logger, type(threading.Lock()), type(threading.RLock()))
-
-_SCALARS = (str, bytes, int, float)
 _PADDING_MAX = 64
 
 
@@ -141,7 +128,7 @@ class KeyWriter:
                         "__cache_key__()")
 
     def _scalar(self, value: Any) -> str | None:
-        for base in _SCALARS:
+        for base in SCALARS:
             if isinstance(value, base):
                 return ascii(base.__getnewargs__(value)[0])  # type: ignore[attr-defined]
         return None

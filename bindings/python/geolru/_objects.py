@@ -5,9 +5,28 @@ No library is imported here. An object of SQLAlchemy or pydantic exists only if 
 import collections.abc
 import contextlib
 import dataclasses
+import datetime
+import decimal
+import fractions
+import ipaddress
+import logging
+import pathlib
 import sys
+import threading
 import types
+import uuid
 from typing import Any
+
+from . import _core
+
+SCALARS = (str, bytes, int, float)
+PLAIN = frozenset({type(None), bool, int, float, complex, str, bytes, range})
+SHOWN_AS_TEXT = (
+    datetime.datetime, datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, fractions.Fraction,
+    pathlib.PurePath, uuid.UUID, ipaddress.IPv4Interface, ipaddress.IPv6Interface, ipaddress.IPv4Address,
+    ipaddress.IPv6Address, ipaddress.IPv4Network, ipaddress.IPv6Network)
+# No result depends on these, so a key leaves them out without a warning.
+INFRASTRUCTURE = (_core.Reader, logging.Logger, type(threading.Lock()), type(threading.RLock()))
 
 # The attributes of these packages' containers and strings only implement them.
 _LIBRARIES = sys.stdlib_module_names | {
@@ -65,6 +84,16 @@ def fields_of(value: Any) -> dict[str, Any] | None:
         fields = {name: each for name, each in value.__dict__.items() if not _is_derived(kind, name)}
         return fields | (getattr(value, "__pydantic_extra__", None) or {})
     return None
+
+
+def closure_of(function: Any) -> dict[str, Any]:
+    """Returns the variables of enclosing functions that the function uses, and that have a value."""
+    variables = {}
+    if isinstance(function, types.FunctionType):
+        for name, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
+            with contextlib.suppress(ValueError):
+                variables[name] = cell.cell_contents
+    return variables
 
 
 def _is_library(kind: type) -> bool:

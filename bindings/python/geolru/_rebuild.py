@@ -19,7 +19,7 @@ from typing import Any, get_args, get_origin
 import cattrs  # type: ignore
 import cattrs.gen  # type: ignore
 
-from . import _envelope, _functions, _keys, _objects, _shapes
+from . import _envelope, _functions, _objects, _shapes
 from ._flatten import UNSET
 from ._options import Loaded
 
@@ -164,7 +164,7 @@ class Rebuilder:
         return [
             (lambda kind: _class_of(kind) in _COLLECTIONS, self._collection),
             (lambda kind: _class_of(kind) in _MAPPINGS, self._mapping),
-            (lambda kind: _is_subclass(kind, _keys.SHOWN_AS_TEXT), _parser),
+            (lambda kind: _is_subclass(kind, _objects.SHOWN_AS_TEXT), _parser),
             (_has_validator, _validator),
             (lambda kind: _objects.is_secret_class(_class_of(kind)), self._secret),
             (lambda kind: get_origin(kind) in _shapes.UNIONS, self._union),

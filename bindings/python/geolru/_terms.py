@@ -2,14 +2,12 @@
 import dataclasses
 import functools
 from collections.abc import Callable
-from typing import Any, Literal
+from typing import Any, Literal, Protocol
 
 from . import _borrowing
-from ._codecs import Json, Msgpack, Pickle
+from ._codecs import Codec, Json, Msgpack, Pickle
 from ._options import NO_OPTIONS, TAGS_MAX, EntryOptions, Key, Loaded, as_bytes, entry_options
 from ._replica import MISSING, Replica
-from ._shelf import ShelfCodec
-from ._typed import Typed
 
 Refresh = Literal["background", "caller"] | None
 Compute = functools.partial[Any]
@@ -31,9 +29,15 @@ class Unstorable(Exception):
     """The result of a cached function cannot be stored, and its caller gets it as it is."""
 
 
+class ResultCodec(Codec, Protocol):
+    @property
+    def decoder(self) -> Callable[[bytes], Any] | None:
+        """Returns the function that decodes a hit, or None if the cache's own codec does."""
+
+
 @dataclasses.dataclass(frozen=True, slots=True)
 class Terms:
-    typed: Typed | ShelfCodec | None = None  # Replaces the cache's codec.
+    typed: ResultCodec | None = None  # Replaces the cache's codec.
     namespace: str | None = None  # A tag that the entry gets if it has room. See `_namespaces`.
     condition: Callable[[Any], object] | None = None
     # Whether a load must end with its caller. It is asked only when a loader is about to run.
