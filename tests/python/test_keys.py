@@ -23,7 +23,7 @@ from markupsafe import Markup
 from werkzeug.datastructures import MultiDict
 
 import geolru
-from geolru import _keys_0_2
+from geolru._decorator import _keys_0_2
 from support import output_of
 
 pytestmark = pytest.mark.filterwarnings("error::geolru.AmbiguousKeyWarning")

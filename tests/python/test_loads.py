@@ -99,10 +99,10 @@ def test_wait_at_most_raises_a_timeout(cache):
 
 
 def test_a_caller_that_is_held_up_still_gets_its_timeout(cache, monkeypatch):
-    gate, waiting = Gate(1), geolru._load.Load.waiting
+    gate, waiting = Gate(1), geolru._loads._load.Load.waiting
     in_thread(cache.get_or_load, "key", gate)
     assert gate.entered.wait(PATIENCE)
-    monkeypatch.setattr(geolru._load.Load, "waiting", lambda load: time.sleep(0.05) or waiting(load))
+    monkeypatch.setattr(geolru._loads._load.Load, "waiting", lambda load: time.sleep(0.05) or waiting(load))
     with pytest.raises(TimeoutError):
         cache.get_or_load("key", never, wait_at_most=0.02)
     gate.opened.set()

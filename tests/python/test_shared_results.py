@@ -103,7 +103,7 @@ def test_the_old_object_is_shared_during_a_refresh(clock):
 
 
 def test_objects_go_with_their_entries_and_are_bounded(clock, monkeypatch):
-    monkeypatch.setattr(geolru._shelf, "ROWS_MAX", 20)
+    monkeypatch.setattr(geolru._decorator._shelf, "ROWS_MAX", 20)
     cache = geolru.Cache(clock=clock, ttl=10)
     function = cache.cached(copy=False)(row)
     kept = [weakref.ref(function(number)) for number in range(100)]

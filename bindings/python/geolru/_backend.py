@@ -8,14 +8,15 @@ import weakref
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from . import _decisions, _namespaces, _task_loads, _thread_loads
-from ._borrowing import borrows_always
+from . import _decisions, _namespaces
 from ._cache import Cache
 from ._decisions import KEEP, CallTerms, Fetch, R, Steps
+from ._loads import _task_loads, _thread_loads
+from ._loads._borrowing import borrows_always
+from ._loads._terms import Terms, bare
 from ._options import EntryOptions, Reach, entry_options, milliseconds
 from ._process import logger
 from ._replica import MISSING
-from ._terms import Terms, bare
 
 FOR_EVER = math.inf
 """A TTL that the library cuts to `max_ttl`."""

@@ -4,9 +4,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
 from . import _codecs, _core, _options, _process, _warnings
+from ._decorator._typed import Typed
 from ._options import Key
 from ._replica import Log, Replica
-from ._typed import Typed
 from ._watch import Subscription
 
 K = TypeVar("K", bound=Key)

@@ -3,12 +3,13 @@ import functools
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar, overload
 
-from . import _batches, _borrowing, _cached, _task_loads, _thread_loads
 from ._base import Base, K, Tags, as_keys
+from ._decorator import _cached
+from ._decorator._rules import KeyRule, TagRule
+from ._loads import _batches, _borrowing, _task_loads, _thread_loads
+from ._loads._terms import Refresh, Terms, borrowing_rule
 from ._options import Duration, Loaded, Reach, Share, entry_options
 from ._protocols import CachedClassMethod, CachedFunction, CachedMethod, ClassMethod, Decorator, Method, P
-from ._rules import KeyRule, TagRule
-from ._terms import Refresh, Terms, borrowing_rule
 
 R = TypeVar("R")
 

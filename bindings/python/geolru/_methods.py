@@ -1,4 +1,8 @@
-"""Binds a cached method, and with it `invalidate` and its kin, which a function's attributes would not be."""
+"""Binds a cached method, and with it `invalidate` and its kin, which a function's attributes would not be.
+
+This module must keep its name. Pickles of a bound method contain it, and so do the keys of a function that
+caches a bound method again.
+"""
 import functools
 from collections.abc import Callable
 from typing import Any

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from . import _core
-from ._handovers import Handovers
+from ._loads._handovers import Handovers
 
 logger = logging.getLogger("geolru")
 

@@ -3,11 +3,11 @@ import functools
 from collections.abc import Iterable
 from typing import Any
 
-from . import _thread_loads
 from ._base import Base, K, as_keys
+from ._loads import _thread_loads
+from ._loads._terms import PLAIN, Terms
 from ._options import Key, Reach, checked_reach
 from ._replica import MISSING
-from ._terms import PLAIN, Terms
 
 
 def _found(keys: tuple[K, ...], values: Iterable[Any]) -> dict[K, Any]:

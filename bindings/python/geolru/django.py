@@ -24,10 +24,10 @@ from django.utils.module_loading import import_string  # type: ignore
 from . import _backend, _namespaces
 from ._cache import Cache
 from ._decisions import Steps
+from ._loads._terms import bare
 from ._options import Reach
 from ._process import logger
 from ._replica import MISSING
-from ._terms import bare
 
 _ADDRESS = re.compile(r"://|^unix:|\.sock$|^localhost$|^\d+(\.\d+){3}$|^(\[.*\]|[\w.-]*):\d{2,5}(/\d+)?$")
 

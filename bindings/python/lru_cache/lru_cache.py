@@ -7,7 +7,8 @@ from collections.abc import Callable, Hashable
 from typing import Any, TypeVar
 
 import geolru
-from geolru import _keys_0_2, _options
+from geolru import _options
+from geolru._decorator import _keys_0_2
 
 C = TypeVar("C", bound="LRUCache")
 

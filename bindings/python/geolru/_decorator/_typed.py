@@ -13,11 +13,12 @@ import functools
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from . import _envelope, _shapes
-from ._codecs import Json, Msgpack
-from ._envelope import REBUILT, TAGGED
+from .. import _envelope
+from .._codecs import Json, Msgpack
+from .._envelope import REBUILT, TAGGED
+from .._warnings import Once
+from . import _shapes
 from ._flatten import Flattener, is_same
-from ._warnings import Once
 
 
 def _rebuilder(kind: Any, owner: type | None) -> Callable[[Any], Any]:

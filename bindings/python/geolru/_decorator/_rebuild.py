@@ -19,9 +19,10 @@ from typing import Any, get_args, get_origin
 import cattrs  # type: ignore
 import cattrs.gen  # type: ignore
 
-from . import _envelope, _functions, _objects, _shapes
+from .. import _envelope, _objects
+from .._options import Loaded
+from . import _functions, _shapes
 from ._flatten import UNSET
-from ._options import Loaded
 
 Hook = Callable[[Any, Any], Any]
 Rebuild = Callable[[Any], Any]

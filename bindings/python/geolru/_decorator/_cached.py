@@ -6,16 +6,18 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
-from . import _borrowing, _functions, _keys_0_2, _namespaces, _rules, _task_loads, _thread_loads, _warnings
+from .. import _namespaces, _warnings
+from .._base import Base
+from .._core import MISSING, Call, call_of, reuse_call, reuse_key
+from .._loads import _borrowing, _task_loads, _thread_loads
+from .._loads._terms import Refresh, Terms, borrowing_rule
+from .._methods import Bound, Method
+from .._options import NO_OPTIONS, EntryOptions, Key
+from . import _functions, _keys_0_2, _rules
 from ._arguments import Completer
-from ._base import Base
-from ._core import MISSING, Call, call_of, reuse_call, reuse_key
-from ._methods import Bound, Method
-from ._options import NO_OPTIONS, EntryOptions, Key
 from ._results import Results
 from ._rules import KeyRule, Rules, TagRule
 from ._shelf import Shelf, ShelfCodec
-from ._terms import Refresh, Terms, borrowing_rule
 
 
 @dataclasses.dataclass(frozen=True)

@@ -13,10 +13,11 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from . import _core, _decisions, _running, _terms
+from .. import _core, _decisions
+from .._options import EntryOptions, Key
+from .._replica import MISSING, Replica, call_in_loop, resolve
+from . import _running, _terms
 from ._load import Load
-from ._options import EntryOptions, Key
-from ._replica import MISSING, Replica, call_in_loop, resolve
 from ._running import Name
 from ._terms import NO_ROW, Compute, Terms
 

@@ -15,9 +15,10 @@ import weakref
 from collections.abc import Callable, Mapping, Set
 from typing import Any, NamedTuple
 
-from . import _keys_0_2, _objects
+from .. import _objects
+from .._objects import INFRASTRUCTURE, PLAIN, SCALARS, SHOWN_AS_TEXT
+from . import _keys_0_2
 from ._keys_0_2 import name_of, shortened
-from ._objects import INFRASTRUCTURE, PLAIN, SCALARS, SHOWN_AS_TEXT
 
 _PADDING_MAX = 64
 

@@ -3,10 +3,11 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from . import _core, _decisions, _namespaces, _terms
+from .. import _core, _decisions, _namespaces
+from .._loads import _terms
+from .._loads._terms import Terms
+from .._options import NO_OPTIONS, EntryOptions, Key, Loaded, WriteToken
 from ._arguments import Arguments, Completer
-from ._options import NO_OPTIONS, EntryOptions, Key, Loaded, WriteToken
-from ._terms import Terms
 
 
 class Results:

@@ -6,10 +6,11 @@ import inspect
 import threading
 from typing import Any
 
-from . import _core, _task_loads, _terms
+from .. import _core
+from .._options import EntryOptions, Key
+from .._replica import MISSING
+from . import _task_loads, _terms
 from ._load import Load
-from ._options import EntryOptions, Key
-from ._replica import MISSING
 from ._terms import NO_ROW, Compute, Terms
 
 

@@ -9,7 +9,7 @@ import contextvars
 import threading
 import weakref
 
-from ._replica import Replica
+from .._replica import Replica
 
 Name = tuple[Replica, bytes]
 

@@ -4,10 +4,10 @@ import functools
 from collections.abc import Callable
 from typing import Any, Literal, Protocol
 
+from .._codecs import Codec, Json, Msgpack, Pickle
+from .._options import NO_OPTIONS, TAGS_MAX, EntryOptions, Key, Loaded, as_bytes, entry_options
+from .._replica import MISSING, Replica
 from . import _borrowing
-from ._codecs import Codec, Json, Msgpack, Pickle
-from ._options import NO_OPTIONS, TAGS_MAX, EntryOptions, Key, Loaded, as_bytes, entry_options
-from ._replica import MISSING, Replica
 
 Refresh = Literal["background", "caller"] | None
 Compute = functools.partial[Any]

@@ -5,7 +5,7 @@ import functools
 import inspect
 from typing import Any
 
-from . import _objects
+from .. import _objects
 
 _SCALARS = (*_objects.SCALARS, *_objects.SHOWN_AS_TEXT)
 

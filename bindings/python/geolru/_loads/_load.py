@@ -10,10 +10,11 @@ import dataclasses
 import traceback
 from typing import Any
 
-from . import _core, _running, _terms
-from ._options import EntryOptions, Key, as_bytes
-from ._process import logger
-from ._replica import MISSING, Replica
+from .. import _core
+from .._options import EntryOptions, Key, as_bytes
+from .._process import logger
+from .._replica import MISSING, Replica
+from . import _running, _terms
 from ._terms import NO_ROW, Compute, Terms
 
 

@@ -3,10 +3,11 @@ import functools
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from . import _core, _running, _terms, _thread_loads
-from ._options import EntryOptions, as_bytes
-from ._process import logger
-from ._replica import MISSING
+from .. import _core
+from .._options import EntryOptions, as_bytes
+from .._process import logger
+from .._replica import MISSING
+from . import _running, _terms, _thread_loads
 from ._terms import NO_ROW, Terms
 
 BatchLoader = Callable[[list[Any]], Mapping[Any, Any]]

@@ -7,8 +7,9 @@ import types
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import _borrowing, _functions, _keys, _keys_0_2
-from ._options import NO_OPTIONS, EntryOptions, Key, as_tags
+from .._loads import _borrowing
+from .._options import NO_OPTIONS, EntryOptions, Key, as_tags
+from . import _functions, _keys, _keys_0_2
 
 KeyRule = str | Callable[..., Key] | None
 TagRule = Key | Iterable[Key] | Callable[..., Key | Iterable[Key]]

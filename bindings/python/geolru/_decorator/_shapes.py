@@ -13,8 +13,9 @@ import typing
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, get_args, get_origin
 
-from . import _functions, _objects
-from ._options import Loaded
+from .. import _objects
+from .._options import Loaded
+from . import _functions
 
 UNIONS = (typing.Union, types.UnionType)
 # The `repr` of these is the same in every process.

@@ -11,9 +11,9 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from . import _core, _process
-from ._codecs import Codec
-from ._options import Key
+from .. import _core, _process
+from .._codecs import Codec
+from .._options import Key
 
 ROWS_MAX = 16_384
 _SWEEP_SECONDS = 1.0

@@ -9,7 +9,7 @@ import typing
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ._objects import INFRASTRUCTURE, closure_of
+from .._objects import INFRASTRUCTURE, closure_of
 
 if sys.version_info >= (3, 14):
     import annotationlib

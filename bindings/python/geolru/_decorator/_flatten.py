@@ -9,7 +9,8 @@ import zoneinfo
 from collections.abc import Mapping, Set
 from typing import Any
 
-from . import _codecs, _envelope, _keys, _objects, _shapes
+from .. import _codecs, _envelope, _objects
+from . import _keys, _shapes
 
 UNSET = "__unset__"
 """The entry of a model that lists the fields which were left at their defaults."""
