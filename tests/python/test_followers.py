@@ -138,6 +138,27 @@ def test_a_refresh_in_the_caller_returns_the_new_value(follower):
         assert follower.get_or_load("key", load, refresh_after=0.002, refresh="caller") == len(loads)
 
 
+@pytest.mark.parametrize("refresh", ["background", "caller"])
+@pytest.mark.parametrize("is_async", [False, True])
+def test_the_first_read_of_a_due_value_refreshes_it(member, follower, refresh, is_async):
+    async def load(key):
+        return "new"
+
+    async def read():
+        value = await follower.aget_or_load("key", load, refresh=refresh)
+        await asyncio.to_thread(eventually, lambda: member["key"] == "new")
+        return value
+
+    member.get_or_load("key", lambda key: "old", refresh_after=0.01)
+    time.sleep(0.05)
+    if is_async:
+        value = asyncio.run(read())
+    else:
+        value = follower.get_or_load("key", lambda key: "new", refresh=refresh)
+    assert value == ("new" if refresh == "caller" else "old")
+    eventually(lambda: member["key"] == "new")
+
+
 def test_no_asynchronous_call_blocks_the_event_loop(member, follower):
     @follower.cached(key="page", tags=list("12345678"))  # There is no room for the namespace's tag.
     async def page():

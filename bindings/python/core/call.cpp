@@ -48,10 +48,12 @@ Ref wrap_promise(SharedPromise promise) {
 /// The meeting point of the library's callbacks and the Python caller. Thread-safe. A call has two events:
 /// the library may ask for the loader, and the call then ends. A hit that is due for a refresh has its value
 /// at once, and ends with the refresh. Python collects the events with wait(), or has them posted.
+/// If a miss finds such a value on another node, the call ends, and a *sequel* stands for the hit.
 class CallState {
  public:
   void on_promise(LoadPromise promise) {
     auto shared = std::make_shared<Promise>(std::move(promise));
+    if (const auto next = sequel()) return next->on_promise(shared->take());
     std::unique_lock lock{mutex_};
     promise_ = std::move(shared);
     announce(std::move(lock));
@@ -59,19 +61,27 @@ class CallState {
 
   void on_report(LoadReport report) {
     std::unique_lock lock{mutex_};
+    if (is_miss_ && report.outcome == Outcome::refresh_due) {
+      sequel_ = std::make_shared<CallState>();
+      sequel_->on_report(report);
+      if (is_closed_) sequel_->close();
+      report = {.outcome = Outcome::loaded, .value = std::move(report.value)};
+    }
     report_ = std::move(report);
     announce(std::move(lock));
   }
 
   void on_loader_released() {
+    if (const auto next = sequel()) return next->on_loader_released();
     std::unique_lock lock{mutex_};
     is_loader_released_ = true;
     announce(std::move(lock));
   }
 
-  /// Returns the value if the call was reported with this outcome.
+  /// Returns the value if the call was reported with this outcome. Called before Python sees the call.
   [[nodiscard]] std::optional<Value> take_if(Outcome outcome) {
     const std::lock_guard lock{mutex_};
+    is_miss_ = !report_;
     return report_ && report_->outcome == outcome ? std::exchange(report_->value, std::nullopt)
                                                   : std::nullopt;
   }
@@ -115,7 +125,27 @@ class CallState {
     announce(std::move(lock));
   }
 
+  /// Drops the events that are left, unless they have a listener. Also closes a sequel that was not taken.
+  void close() {
+    hand_over(nullptr, {});
+    std::unique_lock lock{mutex_};
+    const auto next = std::exchange(is_closed_, true) ? nullptr : sequel_;
+    lock.unlock();
+    if (next) next->close();
+  }
+
+  /// Returns null if there is none. The caller must close it.
+  [[nodiscard]] std::shared_ptr<CallState> take_sequel() {
+    const std::lock_guard lock{mutex_};
+    return sequel_ && !std::exchange(is_closed_, true) ? sequel_ : nullptr;
+  }
+
  private:
+  [[nodiscard]] std::shared_ptr<CallState> sequel() {
+    const std::lock_guard lock{mutex_};
+    return sequel_;
+  }
+
   [[nodiscard]] bool has_ended() const {
     return report_ && (report_->outcome != Outcome::refresh_due || is_loader_released_);
   }
@@ -145,7 +175,8 @@ class CallState {
   SharedPromise promise_;
   std::optional<LoadReport> report_;
   bool is_loader_released_ = false;
-  bool is_handed_over_ = false;
+  bool is_handed_over_ = false, is_miss_ = false, is_closed_ = false;
+  std::shared_ptr<CallState> sequel_;
   SharedMailbox mailbox_;
   Kept listener_;
 };
@@ -169,13 +200,11 @@ class PromiseTaker {
 
 /// The content of a `_core.Call`. If Python forgets the call, a promise that nobody would fulfil is dropped.
 struct Call {
-  explicit Call(std::shared_ptr<CallState> shared) : state{std::move(shared)} {}
+  explicit Call(std::shared_ptr<CallState> shared)
+      : state{std::move(shared)}, hit{state->take_if(Outcome::refresh_due)} {}
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;
-  ~Call() { close(); }
-
-  /// Drops the events that are left, unless they have a listener.
-  void close() const { state->hand_over(nullptr, {}); }
+  ~Call() { state->close(); }
 
   const std::shared_ptr<CallState> state;
   std::optional<Value> hit;  ///< The value that is served during a refresh.
@@ -196,11 +225,16 @@ Ref call_listen(Call& call, Arguments arguments) {
 }
 
 Ref call_close(Call& call, Arguments) {
-  call.close();
+  call.state->close();
   return Ref::none();
 }
 
 Ref call_hit(Call& call, Arguments) { return to_python(call.hit); }
+
+Ref call_sequel(Call& call, Arguments) {
+  std::shared_ptr<CallState> sequel = call.state->take_sequel();
+  return sequel ? Box<Call>::wrap(std::make_unique<Call>(std::move(sequel))) : Ref::none();
+}
 
 Ref call_has_timed_out(Call& call, Arguments) { return to_python(call.state->has_timed_out()); }
 
@@ -257,14 +291,13 @@ std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptio
       key, PromiseTaker{state}, [state](LoadReport report) { state->on_report(std::move(report)); },
       std::move(options), mode);
   if (std::optional<Value> hit = state->take_if(Outcome::hit)) return *std::move(hit);
-  auto call = std::make_unique<Call>(std::move(state));
-  call->hit = call->state->take_if(Outcome::refresh_due);
-  return Box<Call>::wrap(std::move(call));
+  return Box<Call>::wrap(std::make_unique<Call>(std::move(state)));
 }
 
 void define_call(PyObject* module) {
   static PyMethodDef of_call[] = {
       entry<call_hit>("hit"),
+      entry<call_sequel>("sequel"),
       entry<call_wait>("wait"),
       entry<call_listen>("listen"),
       entry<call_close>("close"),

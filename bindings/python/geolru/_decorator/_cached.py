@@ -42,6 +42,7 @@ def _namespace_of(function: Any, key: KeyRule) -> str:
     name = getattr(function, "__qualname__", type(function).__qualname__)
     line = getattr(getattr(function, "__code__", None), "co_firstlineno", "") if "<" in name else ""
     module = str(getattr(function, "__module__", "")).replace("__mp_main__", "__main__")
+    module = module.replace(__name__, "geolru._cached")  # Stored keys name our own wrappers so.
     return _namespaces.tag_of("function", f"{module}.{name} {key if isinstance(key, str) else line}")
 
 

@@ -107,7 +107,10 @@ class Load:
         return entry is not None and entry.data() == self.hit
 
     def outcome(self) -> Any:
-        """Returns the value, NO_ROW, or MISSING if it cannot be used. Raises the loader's exception."""
+        """Returns the value, NO_ROW, MISSING if it cannot be used, or the call for a value that is due.
+
+        Raises the loader's exception.
+        """
         if self.call.is_verification():
             return self.held()
         if self._declined is not MISSING:
@@ -127,4 +130,6 @@ class Load:
         namespace = self.terms.namespace
         if namespace and not self._has_led and self.replica.node.predates_erase(self.key, namespace):
             return MISSING
+        if data is not None and (sequel := self.call.sequel()):
+            return sequel
         return NO_ROW if data is None else self.replica.decode(data, False, self.terms.typed)

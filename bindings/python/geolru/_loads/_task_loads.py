@@ -210,8 +210,9 @@ async def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: 
     if replica.is_joining:
         await replica.ajoin((key,))
     has_erased, pause_max = False, _PAUSE_SECONDS
+    begin = functools.partial(cache._begin_load, key, options, terms.decoder, terms.namespace, terms.reloads)
+    value = begin()
     while True:
-        value = cache._begin_load(key, options, terms.decoder, terms.namespace, terms.reloads)
         if type(value) is _core.Call:
             load = _TaskLoad(replica, value, key, compute, options, terms)
             load.pause_max = pause_max
@@ -222,10 +223,12 @@ async def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: 
                     raise asyncio.CancelledError from None
                 if load.was_taken_back:
                     pause_max *= 2
-                continue
+                value = begin()
+            continue
         if value is _terms.LOAD_ALONE or value is MISSING and has_erased:
             value = _terms.unstored(replica, await _result_of(compute), options, terms)
         if value is not MISSING:
             return None if value is NO_ROW else value
         has_erased = True
         await _decisions.arun(replica, _decisions.erase(replica, [key]))
+        value = begin()

@@ -97,7 +97,7 @@ def complete(cache: _core.Reader, key: Key, compute: Compute, options: EntryOpti
                 value = _ThreadLoad(replica, value, key, compute, options, terms).finish()
             except _core.Abandoned:
                 value = begin()
-                continue
+            continue
         # A second MISSING means that a program with another codec keeps writing the key.
         if value is _terms.LOAD_ALONE or value is MISSING and has_erased:
             value = _terms.unstored(replica, compute(), options, terms)
