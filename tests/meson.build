@@ -217,6 +217,7 @@ lib_tests = files(
   'lib/replication_test.cpp',
   'lib/follower_test.cpp',
   'lib/tags_test.cpp',
+  'lib/roles_test.cpp',
   'lib/scan_test.cpp',
   'lib/snapshot_test.cpp',
   'lib/source_time_test.cpp',
