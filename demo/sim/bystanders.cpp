@@ -139,7 +139,7 @@ std::optional<Bystanders::Fate> Bystanders::fate_by(const FollowerWrites::Call& 
   if (call.is_unanswered() && (is_repetition ? call.is_erase : call.write.deleted))
     return is_repetition || call.returned != Us::max() ? delayed_erase : erased;
   if (record.deleted) {
-    if (world_.spec(record.made_by).is_protocol_8) return older_protocol;
+    if (world_.spec(record.made_by).protocol == 8) return older_protocol;
     return followers_.may_be_too_far_ahead(call) ? std::optional{wrong_clock} : std::nullopt;
   }
   if (call.answer) return std::nullopt;

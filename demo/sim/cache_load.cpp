@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "demo/sim/load_call.hpp"
+
 namespace geolru::sim {
 
 CacheLoad::CacheLoad(World& world, CacheLoadOptions options, std::uint64_t seed)
@@ -18,7 +20,7 @@ CacheLoad::CacheLoad(World& world, CacheLoadOptions options, std::uint64_t seed)
 }
 
 void CacheLoad::run() {
-  running_ = true;
+  world_.is_source_down = false;
   if (options_.trace) return next_traced(0, world_.now());
   for (NodeId node = 0; node < world_.size(); ++node) next_drawn(node);
 }
@@ -26,7 +28,7 @@ void CacheLoad::run() {
 void CacheLoad::next_drawn(NodeId node) {
   const auto mean = static_cast<std::uint64_t>(1e6 / options_.operations_per_s);
   world_.events().after(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, node] {
-    if (!running_) return;
+    if (world_.is_source_down) return;
     request(node, "k" + std::to_string(zipf_.draw(random_)), options_.ttl, options_.value_bytes);
     next_drawn(node);
   });
@@ -47,7 +49,7 @@ void CacheLoad::next_traced(std::size_t index, Us round_began) {
   const double offset = options_.trace->timed ? static_cast<double>(Us{r.at}.count()) / options_.trace_speed
                                               : spacing * static_cast<double>(index);
   world_.events().at(round_began + Us{static_cast<std::int64_t>(offset)}, [this, index, round_began] {
-    if (!running_) return;
+    if (world_.is_source_down) return;
     const Request& due = options_.trace->requests[index];
     const Ms ttl = due.ttl.count() > 0 ? due.ttl : options_.ttl;
     request(random_.below(world_.size()), options_.trace->keys[due.key], ttl, due.bytes);
@@ -70,48 +72,30 @@ void CacheLoad::get_or_load(NodeId node, const std::string& key, Ms ttl, std::si
   ReadCounts& counts = counts_of(node);
   ++counts.gets;
   if (pools_[world_.region(node)].read(world_.hash(key), world_.now(), ttl)) ++counts.pooled_hits;
-  if (world_.look_up(node, key)) {
-    ++counts.by_this_node;
-    counts.read_times.emplace_back(0);
-    return;
-  }
-  const auto [flight, begins] = flights_.try_emplace({node, world_.hash(key)});
-  flight->second.readers.push_back(world_.now());
-  if (!begins) return;
-  flight->second.id = ++last_flight_;
-  flight->second.key = key;
-  flight->second.ttl = ttl;
-  flight->second.bytes = bytes;
-  flight->second.began = world_.now();
-  const auto then = [this, node, hash = flight->first.second, id = flight->second.id](
-                        const gossip::Claimed& claimed) { resume(node, hash, id, claimed); };
-  if (!world_.claim(node, key, then) && !fetch(node, key)) begin_load(flight);
-}
-
-bool CacheLoad::fetch(NodeId node, const std::string& key) {
-  const auto load_time =
-      has_timed_loader_.contains(node) ? std::optional<Us>{options_.load_time} : std::nullopt;
-  return world_.fetch(node, key, gossip::FetchRequest::Purpose::load, load_time);
-}
-
-/// Continues with the answer to a claim, as the library does.
-void CacheLoad::resume(NodeId node, KeyHash hash, std::uint64_t id, const gossip::Claimed& claimed) {
-  const auto flight = find(node, hash, id);
-  if (flight == flights_.end()) return;
-  using Answer = gossip::Claimed::Answer;
-  if (claimed.answer == Answer::granted) flight->second.lease = claimed.id;
-  const Flight before = flight->second;
-  if (claimed.answer == Answer::found && land(flight)) return note_found(node, before);
-  if (claimed.answer == Answer::shared) {
-    count_answered(node, before, &ReadCounts::by_neighbour);
-    flights_.erase(flight);
-    return note_found(node, before);
-  }
-  if (claimed.was_fetched || !fetch(node, flight->second.key)) begin_load(flight);
+  const std::pair place{node, world_.hash(key)};
+  const bool is_first = !missed_.contains(place);
+  const std::shared_ptr<Missed> missed = missed_.try_emplace(place, std::make_shared<Missed>()).first->second;
+  LoadCall call{.keys = {key}, .options = {.ttl = ttl}, .takes = options_.load_time};
+  call.loader = [=, this](const std::string&) {
+    missed->is_loaded = true;
+    ++counts_of(node).loads;
+    Us& until = loading_until_[{world_.region(node), place.second}];
+    if (std::exchange(until, world_.now() + options_.load_time) > world_.now())
+      ++counts_of(node).duplicate_loads;
+    return Loaded{World::value(world_.next_write_id(), bytes, {})};
+  };
+  call.then = [=, this, called = world_.now()](const std::string&, const std::optional<Value>&, bool is_hit) {
+    if (is_first) missed_.erase(place);
+    if (called < counted_since_ || world_.paused_since(node, called)) return;
+    counts_of(node).read_times.push_back(world_.now() - called);
+    is_hit ? static_cast<void>(++counts_of(node).by_this_node)
+           : count_answer(node, called, *missed, is_first);
+  };
+  sim::get_or_load(world_, node, std::move(call));
 }
 
 void CacheLoad::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
-  if (received == nullptr || flights_.empty()) return;
+  if (received == nullptr || missed_.empty()) return;
   if (const auto* claim = std::get_if<gossip::ReceivedClaim>(received)) {
     for (const auto& record : claim->records) note_sender(to, from, record);
   } else if (const auto* fetched = std::get_if<gossip::ReceivedFetched>(received)) {
@@ -128,63 +112,13 @@ void CacheLoad::note_sender(NodeId to, NodeId from, const crdt::Incoming& record
 }
 
 void CacheLoad::note_sender(NodeId to, NodeId from, KeyHash hash) {
-  const auto flight = flights_.find({to, hash});
-  if (flight != flights_.end()) flight->second.is_far = world_.region(to) != world_.region(from);
-}
-
-void CacheLoad::fetch_ended(NodeId node, KeyHash hash, bool found) {
-  const auto flight = flights_.find({node, hash});
-  if (flight == flights_.end() || flight->second.load) return;
-  if (found) note_found(node, flight->second);
-  // A watcher must not change the world, so the readers resume in an event of their own.
-  world_.events().after(Us{0}, [this, node, hash, id = flight->second.id] { look_again(node, hash, id); });
-}
-
-void CacheLoad::note_found(NodeId node, const Flight& flight) {
-  if (flight.began < counted_since_ || world_.paused_since(node, flight.began)) return;
-  ReadCounts& counts = counts_of(node);
-  (flight.is_far ? counts.fetched_far : counts.fetched_near).push_back(world_.now() - flight.began);
-}
-
-void CacheLoad::look_again(NodeId node, KeyHash hash, std::uint64_t id) {
-  const auto flight = find(node, hash, id);
-  if (flight == flights_.end() || flight->second.load) return;
-  if (!land(flight)) begin_load(flight);
-}
-
-bool CacheLoad::land(Flights::iterator flight) {
-  const NodeId node = flight->first.first;
-  if (!world_.look_up_fetched(node, flight->second.key)) return false;
-  count_answered(node, flight->second,
-                 flight->second.is_far ? &ReadCounts::by_other_region : &ReadCounts::by_neighbour);
-  const Flight landed = std::move(flight->second);
-  flights_.erase(flight);
-  if (landed.lease) world_.end_claim(node, landed.key, *landed.lease, {});
-  return true;
-}
-
-CacheLoad::Flights::iterator CacheLoad::find(NodeId node, KeyHash hash, std::uint64_t id) {
-  const auto flight = flights_.find({node, hash});
-  if (flight == flights_.end() || flight->second.id != id) return flights_.end();
-  if (running_ && !world_.paused_since(node, flight->second.began)) return flight;
-  drop(flight);
-  return flights_.end();
+  const auto missed = missed_.find({to, hash});
+  if (missed != missed_.end()) missed->second->is_far = world_.region(to) != world_.region(from);
 }
 
 void CacheLoad::crashing(NodeId node) {
-  auto flight = flights_.lower_bound({node, KeyHash{}});
-  while (flight != flights_.end() && flight->first.first == node) flight = drop(flight);
-  has_timed_loader_.erase(node);
+  std::erase_if(missed_, [&](const auto& each) { return each.first.first == node; });
   resize_pool(world_.region(node), node);
-}
-
-CacheLoad::Flights::iterator CacheLoad::drop(Flights::iterator flight) {
-  const auto& [node, hash] = flight->first;
-  if (const auto load = flight->second.load) {
-    world_.give_up_load(node, *load);
-    count_load_ended(node, hash);
-  }
-  return flights_.erase(flight);
 }
 
 // -- Counting ----------------------------------------------------------------------------------------
@@ -192,13 +126,13 @@ CacheLoad::Flights::iterator CacheLoad::drop(Flights::iterator flight) {
 void CacheLoad::begin_counting() {
   counted_since_ = world_.now();
   counts_.assign(counts_.size(), {});
-  for (auto& [of, flight] : flights_) flight.readers.clear();
 }
 
-void CacheLoad::count_answered(NodeId node, const Flight& flight, std::uint64_t ReadCounts::*by_whom) {
+void CacheLoad::count_answer(NodeId node, Us called, const Missed& missed, bool is_first) {
   ReadCounts& counts = counts_of(node);
-  counts.*by_whom += flight.readers.size();
-  for (const Us called : flight.readers) counts.read_times.push_back(world_.now() - called);
+  ++(missed.is_loaded ? counts.by_loader : missed.is_far ? counts.by_other_region : counts.by_neighbour);
+  if (is_first && !missed.is_loaded)
+    (missed.is_far ? counts.fetched_far : counts.fetched_near).push_back(world_.now() - called);
 }
 
 /// To what the region's nodes hold together that are up; to nothing where one of them is bounded by bytes
@@ -212,41 +146,6 @@ void CacheLoad::resize_pool(std::size_t region, std::optional<NodeId> without) {
     entries += capacity;
   }
   pools_[region].resize(entries);
-}
-
-// -- Loading -----------------------------------------------------------------------------------------
-
-void CacheLoad::begin_load(Flights::iterator flight) {
-  const auto [node, hash] = flight->first;
-  flight->second.load = world_.begin_load(node, flight->second.key);
-  count_load(node, hash);
-  const std::uint64_t id = flight->second.id;
-  if (options_.load_time == Ms::zero()) return end_load(node, hash, id);
-  world_.events().after(options_.load_time,
-                        [this, node = node, hash = hash, id] { end_load(node, hash, id); });
-}
-
-void CacheLoad::end_load(NodeId node, KeyHash hash, std::uint64_t id) {
-  const auto flight = find(node, hash, id);
-  if (flight == flights_.end()) return;
-  const Flight landed = std::move(flight->second);
-  flights_.erase(flight);
-  count_load_ended(node, hash);
-  count_answered(node, landed, &ReadCounts::by_loader);
-  has_timed_loader_.insert(node);
-  world_.finish_load(node, *landed.load, landed.ttl, landed.bytes);
-  if (landed.lease) world_.end_claim(node, landed.key, *landed.lease, world_.last_loaded(landed.bytes));
-}
-
-void CacheLoad::count_load(NodeId node, KeyHash hash) {
-  ReadCounts& counts = counts_of(node);
-  ++counts.loads;
-  if (++loading_[{world_.region(node), hash}] > 1) ++counts.duplicate_loads;
-}
-
-void CacheLoad::count_load_ended(NodeId node, KeyHash hash) {
-  const auto running = loading_.find({world_.region(node), hash});
-  if (--running->second == 0) loading_.erase(running);
 }
 
 void CacheLoad::fill(Report& report) const {

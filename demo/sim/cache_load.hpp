@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,30 +32,22 @@ class CacheLoad final : public Watcher {
  public:
   CacheLoad(World& world, CacheLoadOptions options, std::uint64_t seed);
   void run();
-  /// Loads under way are given up.
-  void stop() { running_ = false; }
+  /// Loads under way fail.
+  void stop() { world_.is_source_down = true; }
   /// Forgets what was counted so far: from now on counts.
   void begin_counting();
   /// By region: how its reads were answered.
   void fill(Report& report) const;
 
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
-  void fetch_ended(NodeId node, KeyHash hash, bool found) override;
   void crashing(NodeId node) override;
   void started(NodeId node) override { resize_pool(world_.region(node), std::nullopt); }
 
  private:
-  /// Readers of a node who miss one key share a fetch and then, if that finds nothing, a load.
-  struct Flight {
-    std::uint64_t id = 0;
-    std::string key;
-    Ms ttl{};
-    std::size_t bytes = 0;
-    Us began{};
-    std::vector<Us> readers;               // When each reader called.
-    bool is_far = false;                   // whether the value that came last was sent by another region
-    std::optional<gossip::ClaimId> lease;  // Set while this node loads for its region.
-    std::optional<LoadId> load;            // once the fetch has ended
+  /// The readers of a node who miss one key at the same time.
+  struct Missed {
+    bool is_far = false;     // The value that came last was sent by another region.
+    bool is_loaded = false;  // This node has run the loader.
   };
   /// As in RegionReport.
   struct ReadCounts {
@@ -66,7 +57,6 @@ class CacheLoad final : public Watcher {
     std::uint64_t loads = 0, duplicate_loads = 0;
     std::uint64_t pooled_hits = 0;
   };
-  using Flights = std::map<std::pair<NodeId, KeyHash>, Flight>;
 
   void next_drawn(NodeId node);
   void next_traced(std::size_t index, Us round_began);
@@ -74,35 +64,19 @@ class CacheLoad final : public Watcher {
   void get_or_load(NodeId node, const std::string& key, Ms ttl, std::size_t bytes);
   void note_sender(NodeId to, NodeId from, const crdt::Incoming& record);
   void note_sender(NodeId to, NodeId from, KeyHash hash);
-  void resume(NodeId node, KeyHash hash, std::uint64_t flight, const gossip::Claimed& claimed);
-  /// Returns false if this world has no fetches.
-  [[nodiscard]] bool fetch(NodeId node, const std::string& key);
-  void count_answered(NodeId node, const Flight& flight, std::uint64_t ReadCounts::*by_whom);
-  void note_found(NodeId node, const Flight& flight);
-  void look_again(NodeId node, KeyHash hash, std::uint64_t flight);
-  /// False: there is no value here.
-  [[nodiscard]] bool land(Flights::iterator flight);
-  void begin_load(Flights::iterator flight);
-  void end_load(NodeId node, KeyHash hash, std::uint64_t flight);
-  /// The flight of that number, if its node has been up and awake since it began. Else it is over.
-  [[nodiscard]] Flights::iterator find(NodeId node, KeyHash hash, std::uint64_t flight);
-  Flights::iterator drop(Flights::iterator flight);
+  void count_answer(NodeId node, Us called, const Missed& missed, bool is_first);
   void resize_pool(std::size_t region, std::optional<NodeId> without);
-  void count_load(NodeId node, KeyHash hash);
-  void count_load_ended(NodeId node, KeyHash hash);
   [[nodiscard]] ReadCounts& counts_of(NodeId node) { return counts_[world_.region(node)]; }
 
   World& world_;
   CacheLoadOptions options_;
   Random random_;
   Zipf zipf_;
-  bool running_ = false;
-  Flights flights_;
-  std::uint64_t last_flight_ = 0;
-  std::map<std::pair<std::size_t, KeyHash>, unsigned> loading_;  // by region: loaders that run for a key
-  std::vector<ReadCounts> counts_;                               // by region
-  std::vector<PooledLru> pools_;                                 // likewise
-  std::set<NodeId> has_timed_loader_;  // A loader has returned on these nodes since they started.
+  std::map<std::pair<NodeId, KeyHash>, std::shared_ptr<Missed>> missed_;
+  std::map<std::pair<std::size_t, KeyHash>, Us>
+      loading_until_;               // By region: when the key's last loader returns.
+  std::vector<ReadCounts> counts_;  // by region
+  std::vector<PooledLru> pools_;    // likewise
   Us counted_since_{0};
 };
 

@@ -57,14 +57,18 @@ void CallUsers::operate(NodeId node) {
   write_confirmed(node);
 }
 
-void CallUsers::call(NodeId node, const crdt::Operation& operation, Then then, gossip::CallId id) {
-  auto check = [this, node, is_calm = is_calm_, key = std::string{operation.key},
-                take = std::move(then)](const gossip::Decision& decision) {
+void CallUsers::call(NodeId node, const crdt::Operation& operation, Then then) {
+  callers_.call(node, operation, {.confirms = random_.chance(100)},
+                expecting_answer(node, operation.key, std::move(then)));
+}
+
+CallUsers::Then CallUsers::expecting_answer(NodeId node, std::string_view name, Then then) {
+  return [this, node, is_calm = is_calm_, key = std::string{name},
+          take = std::move(then)](const gossip::Decision& decision) {
     if (is_calm && !is_answer(decision) && world_.up(node) && !world_.leaving(node))
       callers_.fail("Answers", node, "a call on " + key + " got no answer");
     take(decision);
   };
-  callers_.call(node, operation, {.confirms = random_.chance(100)}, std::move(check), id);
 }
 
 void CallUsers::stepped(NodeId node) {
@@ -105,31 +109,27 @@ void CallUsers::increment(NodeId node) {
     if (!is_new || result <= floor)
       callers_.fail("Atomic", node, what + " after " + std::to_string(counter->highest));
   };
-  if (random_.chance(300))
-    return swap(node, counter, world_.store(node).get_unused(counter->key, world_.wall(node)), check, {}, 0);
+  if (random_.chance(300)) return modify(node, counter, check);
   call(node,
        {.key = counter->key, .action = Action::increment, .amount = 1, .ttl = call_ttl, .keeps_expiry = true},
        check);
 }
 
-/// Increments a counter as Cache::modify would.
-void CallUsers::swap(NodeId node, const CounterRef& counter, const crdt::BlockRef& seen, Then then,
-                     gossip::CallId id, unsigned conflicts) {
-  if (counter->is_atomic && conflicts > conflicts_max)
-    callers_.fail("Answers", node, "a swap of " + counter->key + " starves");
-  const std::string value = std::to_string(number_in(seen) + 1);
-  const crdt::Operation operation{.key = counter->key,
-                                  .condition = Condition::unchanged,
-                                  .action = Action::amend,
-                                  .seen = crdt::identify_entry(seen.get()),
-                                  .value = value,
-                                  .ttl = call_ttl,
-                                  .keeps_expiry = true};
-  auto repeat = [this, node, counter, conflicts, take = std::move(then)](const gossip::Decision& decision) {
-    if (decision.outcome != crdt::Outcome::conflict) return take(decision);
-    if (callers_.may_call(node)) swap(node, counter, decision.entry, take, decision.id, conflicts + 1);
+void CallUsers::modify(NodeId node, const CounterRef& counter, Then then) {
+  const auto add_one = [this, node, counter, conflicts = 0U](std::optional<std::string_view> seen) mutable {
+    // Modifying catches the exceptions of its change, so the result reports this one.
+    if (counter->is_atomic && conflicts++ > conflicts_max)
+      callers_.fail("Answers", node, "a swap of " + counter->key + " starves");
+    return std::optional{std::to_string(crdt::parse_decimal(seen.value_or("0")).value_or(-1) + 1)};
   };
-  call(node, operation, std::move(repeat), id);
+  const auto finish =
+      [take = expecting_answer(node, counter->key, std::move(then))](const Modifying::Result& result) {
+        result.error ? std::rethrow_exception(result.error) : take(result.decision);
+      };
+  const AtomicOptions options{.set = {.ttl = call_ttl}, .confirm = random_.chance(100)};
+  Process& process = world_.process(node);
+  process.start<Modifying>(finish, process.prepare({.key = counter->key, .keeps_expiry = true}, options),
+                           add_one, options);
 }
 
 void CallUsers::read_counter(NodeId node) {

@@ -65,15 +65,15 @@ class CallUsers final : public Watcher {
 
   void next(NodeId node, std::uint64_t round);
   void operate(NodeId node);
-  void call(NodeId node, const crdt::Operation& operation, Then then, gossip::CallId id = {});
+  void call(NodeId node, const crdt::Operation& operation, Then then);
+  [[nodiscard]] Then expecting_answer(NodeId node, std::string_view key, Then then);
   [[nodiscard]] bool is_in_use(std::uint64_t used_at) const {
     return !idle_limit_ || last_key_ - used_at < *idle_limit_;
   }
 
   [[nodiscard]] CounterRef draw_counter(NodeId node);
   void increment(NodeId node);
-  void swap(NodeId node, const CounterRef& counter, const crdt::BlockRef& seen, Then then, gossip::CallId id,
-            unsigned conflicts);
+  void modify(NodeId node, const CounterRef& counter, Then then);
   void read_counter(NodeId node);
 
   void race(std::size_t region, const crdt::Operation& operation, std::function<void(unsigned)> then);

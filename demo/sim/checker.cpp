@@ -121,6 +121,7 @@ void Checker::stepped(NodeId node) {
   check_clock(node, view);
   check_incarnation(node, view, clock_before);
   check_audits(node, view);
+  if (world_.engine(node).stats().rejected_frames != 0) fail("Accepted", node, "it has rejected a message");
   std::sort(view.touched.begin(), view.touched.end());
   view.touched.erase(std::unique(view.touched.begin(), view.touched.end()), view.touched.end());
   for (KeyHash hash : view.touched) check_key(node, view, hash);

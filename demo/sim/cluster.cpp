@@ -28,7 +28,10 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.region = "r" + std::to_string(i % f.regions);
   spec.address = "10.0." + std::to_string(i % f.regions) + '.' + std::to_string(i + 1) + ":7400";
   spec.dialable = i + f.dial_only < f.nodes;
-  spec.is_protocol_5 = i < f.protocol_5;
+  const std::array old_nodes{f.protocol_5, f.protocol_6, f.protocol_7, f.protocol_8};
+  for (unsigned age = 0, older = 0; age < old_nodes.size() && i >= older; older += old_nodes[age++]) {
+    if (i < older + old_nodes[age]) spec.protocol = gossip::protocol_version_lowest + age;
+  }
   if (f.identities) spec.identity = crdt::hash_content(spec.name);
   if (f.by_name) spec.advertise = "host" + std::to_string(i) + ":7400";
   spec.seeds = {f.balancer ? balancer_address : "all:7400"};
@@ -84,8 +87,9 @@ Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
   mirrors_ = std::make_unique<MirrorChecker>(*world_, *checker_);
   transcript_ = std::make_unique<Transcript>(*world_, out);
   nemesis_ = std::make_unique<Nemesis>(*world_, faults, seeds.next());
-  users_ = std::make_unique<MixedLoad>(*world_, faults, seeds.next());
-  entry_users_ = std::make_unique<EntryLoad>(*world_, *entries_, faults, seeds.next());
+  load_users_ = std::make_unique<LoadUsers>(*world_, *checker_, *entries_, faults, ~faults.seed);
+  users_ = std::make_unique<MixedLoad>(*world_, *load_users_, faults, seeds.next());
+  entry_users_ = std::make_unique<EntryLoad>(*world_, *load_users_, faults, seeds.next());
   callers_ = std::make_unique<Callers>(*world_, faults.seed, "the swarm");
   bystanders_ = std::make_unique<Bystanders>(*world_, *checker_, *callers_, *follower_writes_, faults);
   repetitions_ = std::make_unique<RepetitionChecker>(*world_, *checker_, *follower_writes_, faults);
@@ -97,12 +101,14 @@ Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
 }
 
 void Cluster::run_for(Us time) {
+  world_->is_source_down = false;
   nemesis_->run();
   users_->run();
   entry_users_->run();
   bystanders_->run();
   follower_users_->run();
   world_->events().run_until(world_->now() + time);
+  world_->is_source_down = true;
   users_->stop();
   entry_users_->stop();
   bystanders_->stop();
@@ -145,6 +151,15 @@ void Cluster::falls_quiet_for(Us time) {
     before = after;
   }
   checker_->fail("Quiet", 0, "nodes that agree go on sending values by anti-entropy, or resync");
+}
+
+void Cluster::ends_calls_within(Us time) {
+  for (NodeId node = 0; node < world_->size(); ++node) {
+    for (const Us deadline = world_->now() + time; world_->up(node) && world_->process(node).has_calls();) {
+      if (world_->now() >= deadline) checker_->fail("Kept", node, "a call has not ended");
+      world_->events().run_until(world_->now() + 1s);
+    }
+  }
 }
 
 Hlc Cluster::highest_gc_horizon() {

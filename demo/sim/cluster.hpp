@@ -57,6 +57,9 @@ class Cluster {
   /// what all nodes hold then, and stops the followers. Throws a Violation if that takes longer than `time`.
   void settles_followers_within(Us time);
 
+  /// Call after heal(). Throws a Violation if a member still has a call under way after `time`.
+  void ends_calls_within(Us time);
+
   /// Call after agreement. Removes `slots` slots from stores, one after another, without telling the engines.
   /// Throws a Violation if the audits do not find and repair each loss.
   void loses_and_repairs(unsigned slots);
@@ -86,6 +89,7 @@ class Cluster {
   [[nodiscard]] const RestoreChecker& restores() const { return *restores_; }
   [[nodiscard]] const Nemesis& nemesis() const { return *nemesis_; }
   [[nodiscard]] const MixedLoad& users() const { return *users_; }
+  [[nodiscard]] const LoadUsers& load_users() const { return *load_users_; }
   [[nodiscard]] const EntryLoad& entry_users() const { return *entry_users_; }
   [[nodiscard]] FollowerUsers& follower_users() { return *follower_users_; }
   [[nodiscard]] const FollowerWrites& follower_writes() const { return *follower_writes_; }
@@ -123,6 +127,7 @@ class Cluster {
   std::unique_ptr<MirrorChecker> mirrors_;
   std::unique_ptr<Transcript> transcript_;
   std::unique_ptr<Nemesis> nemesis_;
+  std::unique_ptr<LoadUsers> load_users_;
   std::unique_ptr<MixedLoad> users_;
   std::unique_ptr<EntryLoad> entry_users_;
   std::unique_ptr<Callers> callers_;

@@ -59,7 +59,7 @@ void EntryChecker::read(NodeId node, const std::string&, const std::optional<std
 }
 
 void EntryChecker::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
-  if (received != nullptr && world_.spec(to).is_protocol_5 &&
+  if (received != nullptr && world_.spec(to).protocol == 5 &&
       carries_attributed(*received, checker_.history()))
     checker_.fail("Protocol 5", to, world_.name(from) + " sent it a value with attributes");
 }

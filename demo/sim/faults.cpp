@@ -198,6 +198,9 @@ Faults Faults::swarm(std::uint64_t seed) {
   f.reach = std::array{automatic, everywhere, automatic, region, automatic}.at(seed % 5);
   if (seed % 8 == 1 || seed % 8 == 3) keep_snapshots(f, r);
   add_followers(f);
+  if (seed % 7 == 4) {  // A rolling upgrade through several releases.
+    for (unsigned* const nodes : {&f.protocol_6, &f.protocol_7, &f.protocol_8}) *nodes = r.pick({0U, 1U, 1U});
+  }
   return f;
 }
 
@@ -268,6 +271,8 @@ constexpr std::array all_knobs{
     knob<&Faults::gets>("gets"),
     knob<&Faults::tags>("tags"),
     knob<&Faults::protocol_5>("protocol_5"),
+    knob<&Faults::protocol_6>("protocol_6"),
+    knob<&Faults::protocol_7>("protocol_7"),
     knob<&Faults::protocol_8>("protocol_8"),
     knob<&Faults::value_bytes_max>("value_bytes", 16),
     knob<&Faults::large_values>("large_values"),
@@ -360,8 +365,10 @@ std::string Faults::describe() const {
   add("clears", clears);
   add("tags", tags);
   add("nodes of protocol 5", protocol_5);
+  add("nodes of protocol 6", protocol_6);
+  add("nodes of protocol 7", protocol_7);
+  add("nodes of protocol 8", protocol_8);
   add("followers", followers);
-  add("members of protocol 8", protocol_8);
   add("isolations/min", isolations);
   add("strandings/min", strandings);
   add("nodes that only dial", dial_only);

@@ -51,9 +51,9 @@ struct Faults {
   bool skewed_keys = false;  ///< The i-th key is used in proportion to 1 / i.
   /// Number of different tags. If it is not 0, further users write and load entries with attributes.
   unsigned tags = 0;
-  unsigned protocol_5 = 0;  ///< So many of the first nodes speak protocol 5, and use no attributes.
-  unsigned followers = 0;   ///< Followers beside the `nodes`, each with users of its own.
-  unsigned protocol_8 = 0;  ///< So many of the members that serve followers speak protocol 8.
+  /// The first members speak the older protocols: so many of each, in this order.
+  unsigned protocol_5 = 0, protocol_6 = 0, protocol_7 = 0, protocol_8 = 0;
+  unsigned followers = 0;  ///< Followers beside the `nodes`, each with users of its own.
   /// Number of keys that members set and confirm, and that no follower writes. 0 turns all bystanders off.
   unsigned bystanders = 0;
 

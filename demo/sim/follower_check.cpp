@@ -89,13 +89,14 @@ double messages_per_confirmed_write(const Fleet& fleet) {
   const auto follower = [&](unsigned number) { return NodeId{faults.nodes + number * fleet.regions}; };
   const auto read = [&] {
     for (unsigned i = 1; i <= 2 && i < fleet.followers; ++i)
-      callers.fetch(follower(i), "key", gossip::Reach::region, [](const crdt::BlockRef&) {});
+      world.process(follower(i)).read("key", {.reach = Reach::region}, [](const crdt::BlockRef&) {});
   };
   const auto write = [&] {
     if (fleet.followers == 0) return callers.confirm(0, world.set(0, "key", faults.max_ttl), [](bool) {});
-    callers.call(
-        follower(0), {.operation = {.key = "key", .ttl = faults.max_ttl}, .terms = {.confirms = true}},
-        [](const gossip::Decision&) {}, gossip::errand::Set{});
+    Process& process = world.process(follower(0));
+    const gossip::CallRequest set{
+        process.next_id(), {.key = "key", .ttl = faults.max_ttl}, {.confirms = true}};
+    process.start<Asking>([](const gossip::Decision&) {}, set, gossip::errand::Set{});
   };
   // The reads that make the holders take four messages, which are no part of the write.
   double messages = -messages_of(writes * 30ms, [] {});

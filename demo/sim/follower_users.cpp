@@ -1,5 +1,7 @@
 #include "demo/sim/follower_users.hpp"
 
+#include "lib/role/follower_operations.hpp"
+
 namespace geolru::sim {
 namespace {
 
@@ -45,6 +47,7 @@ void FollowerUsers::act(NodeId node) {
   const auto choice = random_.below(100);
   // No follower lists a member's own write, so the next member may lack it.
   if (choice < 10) set_on_member(number);
+  if (choice < 4) return update(node);
   if (choice < 44) return fetch(node, key);
   if (choice < 48) return fetch(node, Faults::bystander_key(number));
   if (choice < 62 && number < erased_keys && random_.chance(400))
@@ -101,63 +104,77 @@ const FollowerWrites::Call& FollowerUsers::write(NodeId node, const std::string&
   write.key = crdt::is_tag_hash(write.hash) ? "tag " + key : key;
   write.ttl = faults_.max_ttl;
   if (write.deleted) write.id = world_.next_write_id();
-  request.id = callers_.next_id();
+  request.id = world_.process(node).next_id();
   const auto errand = write.deleted ? gossip::Errand{errand::Erase{{write.hash}}} : errand::Set{};
   request.terms.confirms = random_.chance(500);
   const Call& made = writes_.begin(node, request.id, std::move(write));
-  call(node, request, errand,
-       [=, this, &made, confirms = request.terms.confirms](const gossip::Decision& decision) {
-         if (is_calm_ && !made.answer) checker_.fail("Kept", node, "no member has written " + key);
-         Hlc& known = processes_[node].known[key];
-         if (made.answer) known = std::max(known, decision.stamp.hlc);
-         if (is_calm_ && confirms) check_confirmed(node, key, decision.stamp, 0);
-         if (!key.empty()) fetch(node, key);
-         if (then) then(decision);
-       });
+  const auto check = [=, this, &made, confirms = request.terms.confirms](const gossip::Decision& decision) {
+    if (is_calm_ && !made.answer) checker_.fail("Kept", node, "no member has written " + key);
+    Hlc& known = processes_[node].known[key];
+    if (made.answer) known = std::max(known, decision.stamp.hlc);
+    if (is_calm_ && confirms) check_confirmed(node, key, decision.stamp);
+    if (!key.empty()) fetch(node, key);
+    if (then) then(decision);
+  };
+  world_.process(node).start<Asking>(check, request, errand);
   return made;
-}
-
-void FollowerUsers::call(NodeId node, const gossip::CallRequest& request, const gossip::Errand& errand,
-                         const Callers::Then& then) {
-  callers_.call(
-      node, request,
-      [=, this, incarnation = world_.incarnations(node)](const gossip::Decision& decision) {
-        if (world_.up(node) && world_.incarnations(node) == incarnation) then(decision);
-      },
-      errand);
 }
 
 void FollowerUsers::fetch(NodeId node, const std::string& key) {
   if (!may_call(node)) return;
-  callers_.fetch(node, key, gossip::Reach::region,
-                 [=, this, began = world_.now(), floor = processes_[node].known[key]](
-                     const crdt::BlockRef& entry) { check_served(node, key, entry, began, floor); });
+  world_.process(node).read(
+      key, {.reach = Reach::region},
+      [=, this, began = world_.now(), floor = processes_[node].known[key]](const crdt::BlockRef& entry) {
+        check_served(node, key, entry, began, floor);
+      });
 }
 
 void FollowerUsers::load(NodeId node, const std::string& key) {
-  if (world_.store(node).get(key, world_.wall(node))) return;
-  writes_.expect_loads(key);
-  const gossip::CallId id = callers_.next_id();
-  flights_.emplace(id, Flight{node, key, world_.store(node).begin_load(key, world_.wall(node)), INT64_MAX});
-  const gossip::CallRequest claim{
-      .id = id, .operation = {.key = key}, .terms = {.timeout = Ms{random_.pick({0, 5'000})}}};
-  using enum errand::Load::Mode;
-  call(node, claim, errand::Load{random_.pick({shared, shared, alone})},
-       [=, this](const gossip::Decision& answer) {
-         if (answer.outcome != crdt::Outcome::granted) return static_cast<void>(flights_.erase(id));
-         const std::string value = std::to_string(flights_.at(id).row = rows_[key].version);
-         world_.events().after(Us{random_.pick({100, 5'000, 200'000})}, [=, this] {
-           if (flights_.erase(id) == 0 || !may_call(node)) return;
-           const gossip::CallRequest result{.id = callers_.next_id(),
-                                            .operation = {.key = key,
-                                                          .action = crdt::Operation::Action::set,
-                                                          .value = value,
-                                                          .ttl = faults_.max_ttl}};
-           world_.act(node, [&](gossip::Engine& engine, gossip::Now now) {
-             engine.delegate(now, result, errand::Loaded{id, gossip::LoadResult::Kind::value});
-           });
-         });
-       });
+  LoadCall call{
+      .keys = {key}, .options = {.ttl = faults_.max_ttl}, .takes = Us{random_.pick({100, 5'000, 200'000})}};
+  if (random_.chance(200)) call.keys.push_back("row" + std::to_string(random_.below(loaded_keys)));
+  if (random_.chance(300)) call.options.wait_at_most = 0ms;
+  if (random_.chance(300)) call.options.refresh_after = 100ms;
+  if (random_.chance(300)) call.options.verify_share = 1;
+  call.throws = random_.chance(50);
+  call.loader = [this](const std::string& row) { return Loaded{std::to_string(rows_[row].version)}; };
+  std::map<std::string, std::int64_t> floors;
+  for (const std::string& row : call.keys) {
+    writes_.expect_loads(row);
+    floors[row] = rows_.contains(row) ? rows_[row].confirmed[world_.region(node)] : 0;
+  }
+  call.then = [=, this](const std::string& row, const std::optional<Value>& value, bool) {
+    if (value && crdt::parse_decimal(value->view()) < floors.at(row))
+      checker_.fail("Confirmed", node, "a load has returned an outdated row of " + row);
+  };
+  get_or_load(world_, node, std::move(call));
+}
+
+/// Each process updates and touches a key of its own, one call at a time.
+void FollowerUsers::update(NodeId node) {
+  if (std::exchange(processes_[node].is_updating, true)) return;
+  const auto key = std::make_shared<std::string>("own" + std::to_string(node) + '.' +
+                                                 std::to_string(world_.incarnations(node)));
+  const std::string value = std::to_string(calls_);
+  checker_.leave_to_deciders(world_.hash(*key));
+  const auto change = [=, this](std::optional<std::string_view> seen) {
+    if (is_calm_ && seen && seen != processes_[node].updated)
+      checker_.fail("Updated", node, "it sees an older value of " + *key);
+    return std::optional{value};
+  };
+  const auto touched = [=, this](const crdt::BlockRef& entry) {
+    processes_[node].is_updating = false;
+    if (is_calm_ && entry &&
+        (entry->value() != value || entry->fresh_until() < world_.wall(node) + faults_.max_ttl / 2))
+      checker_.fail("Updated", node, "a touch has not lengthened the life of " + *key);
+  };
+  const auto updated = [=, this](const std::optional<Stamp>&) {
+    processes_[node].updated = value;
+    const crdt::Operation touch{
+        .key = *key, .action = crdt::Operation::Action::expire, .ttl = faults_.max_ttl * 3 / 4};
+    world_.process(node).start<Touching>(touched, touch, 0ms);
+  };
+  world_.process(node).start<Updating>(updated, *key, change, SetOptions{.ttl = faults_.max_ttl / 4});
 }
 
 void FollowerUsers::commit(NodeId node, const std::string& key) {
@@ -166,7 +183,10 @@ void FollowerUsers::commit(NodeId node, const std::string& key) {
                             [=, this](const gossip::Decision& decision) {
                               if (!is_calm_) return;
                               callers_.confirm(node, decision.stamp, [=, this](bool is_everywhere) {
-                                if (is_everywhere) check_confirmed(node, key, decision.stamp, row);
+                                if (!is_everywhere) return;
+                                check_confirmed(node, key, decision.stamp);
+                                std::int64_t& confirmed = rows_[key].confirmed[world_.region(node)];
+                                confirmed = std::max(confirmed, row);
                               });
                             });
 }
@@ -182,19 +202,14 @@ void FollowerUsers::increment(NodeId node) {
                                  .amount = 1,
                                  .ttl = faults_.max_ttl * 5 / 6,
                                  .keeps_expiry = true};
-  call(node, {.operation = plus_one, .terms = {.confirms = random_.chance(500)}}, errand::Decide{},
-       [=, this](const gossip::Decision& decision) {
-         const std::int64_t sum = number_in(decision.entry);
-         if (is_calm_ && !is_answer(decision)) checker_.fail("Kept", node, "an increment was not answered");
-         if (sum > increments_[key] || (is_calm_ && !sums_[key].insert(sum).second))
-           checker_.fail("Atomic", node, key + " has reached " + std::to_string(sum));
-       });
-}
-
-void FollowerUsers::crashing(NodeId node) {
-  callers_.abandon(node);
-  std::erase_if(flights_, [&](const auto& each) { return each.second.node == node; });
-  processes_[node] = {.forgot_at = world_.now()};
+  callers_.call(node, plus_one, {.confirms = random_.chance(500)},
+                [=, this](const gossip::Decision& decision) {
+                  const std::int64_t sum = number_in(decision.entry);
+                  if (is_calm_ && !is_answer(decision))
+                    checker_.fail("Kept", node, "an increment was not answered");
+                  if (sum > increments_[key] || (is_calm_ && !sums_[key].insert(sum).second))
+                    checker_.fail("Atomic", node, key + " has reached " + std::to_string(sum));
+                });
 }
 
 // -- Checks ------------------------------------------------------------------------------------------
@@ -212,7 +227,7 @@ void FollowerUsers::delivering(NodeId to, NodeId from, const gossip::Received* r
 void FollowerUsers::check_served(NodeId node, const std::string& key, const crdt::BlockRef& entry, Us began,
                                  Hlc floor) {
   if (!entry) return;
-  Process& process = processes_[node];
+  Knowledge& process = processes_[node];
   if (entry->as_of() < floor && began > process.forgot_at)
     checker_.fail("Returns", node,
                   key + " has the value " + std::string{entry->value().substr(0, 20)} +
@@ -262,25 +277,20 @@ bool FollowerUsers::has_survived(const Call& call) const {
   return key && checker_.history().newest(*key, is_of_call) != nullptr;
 }
 
-void FollowerUsers::check_confirmed(NodeId writer, const std::string& key, const Stamp& write,
-                                    std::int64_t row) {
+void FollowerUsers::check_confirmed(NodeId writer, const std::string& key, const Stamp& write) {
   for (NodeId node = world_.size(); node < world_.size_with_followers(); ++node) {
     if (world_.region(node) != world_.region(writer)) continue;
     if (const crdt::BlockRef entry = held(node, key); entry && entry->as_of() < write.hlc)
       checker_.fail("Confirmed", node, "it holds an older value of " + key);
     processes_[node].known[key] = std::max(processes_[node].known[key], write.hlc);
   }
-  for (const auto& [id, flight] : flights_) {
-    if (flight.key == key && flight.row < row && world_.region(flight.node) == world_.region(writer) &&
-        world_.store(flight.node).is_current(flight.load.begun()))
-      checker_.fail("Confirmed", flight.node, "callers could join an older load of " + key);
-  }
 }
 
 void FollowerUsers::check_holdings(NodeId node) {
   for (const auto& [key, row] : rows_) {
     const crdt::BlockRef entry = held(node, key);
-    if (entry && number_in(entry) != row.version && has_survived(*row.erase) && !writes_.were_clocks_wrong())
+    if (entry && number_in(entry) != row.version && row.erase != nullptr && has_survived(*row.erase) &&
+        !writes_.were_clocks_wrong())
       checker_.fail("Arrives", node, "it holds an outdated row of " + key);
   }
   for (unsigned i = 0; i < shared_keys; ++i) {
@@ -296,8 +306,11 @@ void FollowerUsers::check_holdings(NodeId node) {
 }
 
 void FollowerUsers::check_end() {
-  if (callers_.has_open_calls()) checker_.fail("Kept", 0, "a call has not ended");
-  for (NodeId node = 0; node < world_.size_with_followers(); ++node) check_holdings(node);
+  for (NodeId node = 0; node < world_.size_with_followers(); ++node) {
+    if (world_.follows(node) && world_.process(node).has_calls())
+      checker_.fail("Kept", node, "a call has not ended");
+    check_holdings(node);
+  }
   for (const std::string& key : kept_) {
     const auto record = world_.store(0).peek(world_.hash(key));
     if (record ? record->meta.deleted : faults_.has_room(world_.spec(0).store))

@@ -5,11 +5,13 @@
 //   Arrives    Once all is delivered, no follower holds an overtaken value, and no node a row whose erase has
 //              survived.
 //   Confirmed  While links end only by goodbyes: after a confirmed write, no follower of the region serves an
-//              older value, or shares an older load.
+//              older value, or returns one from a load.
 //   Order      A write beats its follower's earlier writes at once. If it survives, it beats in the end all
 //              writes that returned earlier, by more than the clocks have differed.
 //   Kept       Every call ends. If links end only by goodbyes, every call is answered, and no set is lost.
 //   Atomic     An increment takes effect at most once, and exactly once while links end only by goodbyes.
+//   Updated    While links end only by goodbyes, an update sees its follower's last one unless that was evicted,
+//              and a touch lengthens that entry's life.
 //
 // The members' users write the same keys. Each set that is confirmed makes its key a bystander.
 #pragma once
@@ -17,6 +19,7 @@
 #include <set>
 
 #include "demo/sim/bystanders.hpp"
+#include "demo/sim/load_call.hpp"
 #include "demo/sim/random.hpp"
 
 namespace geolru::sim {
@@ -38,26 +41,23 @@ class FollowerUsers final : public Watcher {
  private:
   using Call = FollowerWrites::Call;
   /// What the users of one follower's process know.
-  struct Process {
+  struct Knowledge {
     std::map<std::string, Hlc> known;
     Hlc floor;       // The time that the follower has asked its new member to pass, until it attaches.
     Us forgot_at{};  // The last time at which the follower started, or forgot its stamps.
-  };
-  struct Flight {
-    NodeId node = 0;
-    std::string key;
-    crdt::Load load;  // The library lets callers join while this load is current.
-    std::int64_t row = 0;
+    std::string updated = {};  // The last value that an update has written.
+    bool is_updating = false;
   };
   /// A row of the database. Its version is also the loaded value.
   struct Row {
     std::int64_t version = 0;
     const Call* erase = nullptr;
+    std::map<std::size_t, std::int64_t> confirmed = {};  // The version whose erase each region has confirmed.
   };
 
   [[nodiscard]] bool sees_followers() const override { return true; }
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
-  void crashing(NodeId node) override;
+  void crashing(NodeId node) override { processes_[node] = {.forgot_at = world_.now()}; }
 
   void next(std::uint64_t round);
   void act(NodeId node);
@@ -71,13 +71,11 @@ class FollowerUsers final : public Watcher {
   void load(NodeId node, const std::string& key);
   void commit(NodeId node, const std::string& key);
   void increment(NodeId node);
-  /// Makes a call, and runs `then` unless the follower has stopped by then.
-  void call(NodeId node, const gossip::CallRequest& request, const gossip::Errand& errand,
-            const Callers::Then& then);
+  void update(NodeId node);
 
   void check_served(NodeId node, const std::string& key, const crdt::BlockRef& entry, Us began, Hlc floor);
   void check_order(NodeId node, const std::string& key, const crdt::Block& entry, Us began) const;
-  void check_confirmed(NodeId writer, const std::string& key, const Stamp& write, std::int64_t row);
+  void check_confirmed(NodeId writer, const std::string& key, const Stamp& write);
   void check_holdings(NodeId node);
   [[nodiscard]] bool has_survived(const Call& call) const;
   [[nodiscard]] bool may_call(NodeId node) const {
@@ -96,9 +94,8 @@ class FollowerUsers final : public Watcher {
   Random random_;
   bool is_calm_ = false;
   std::uint64_t round_ = 0, calls_ = 0, new_keys_ = 0;
-  std::map<NodeId, Process> processes_;
+  std::map<NodeId, Knowledge> processes_;
   std::map<std::string, Row> rows_;
-  std::map<gossip::CallId, Flight> flights_;
   std::map<std::string, std::int64_t> increments_;
   std::map<std::string, std::set<std::int64_t>> sums_;
   std::vector<std::string> kept_;

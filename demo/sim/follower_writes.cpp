@@ -49,6 +49,19 @@ bool FollowerWrites::may_be_too_far_ahead(const Call& call) const {
   return may_be_misdated(call) && time > world_.wall(errand_->member) + world_.spec(0).store.max_drift;
 }
 
+/// The library erases a key by itself if a verification or an update has failed.
+void FollowerWrites::delegates(NodeId node, gossip::CallId id, const gossip::Errand& errand) {
+  const auto* const erase = std::get_if<gossip::errand::Erase>(&errand);
+  if (erase == nullptr || calls_.contains(id) || !names_.contains(erase->hashes.front())) return;
+  const KeyHash hash = erase->hashes.front();
+  begin(node, id,
+        {.key = names_.at(hash),
+         .hash = hash,
+         .ttl = world_.spec(node).store.max_ttl,
+         .deleted = true,
+         .id = world_.next_write_id()});
+}
+
 void FollowerWrites::decided(NodeId node, const gossip::Output& output) {
   const auto* decision = std::get_if<gossip::Decision>(&output);
   const auto call = decision != nullptr ? calls_.find(decision->id) : calls_.end();
@@ -124,7 +137,7 @@ void FollowerWrites::note_sent(NodeId follower, const gossip::Received* sent) {
 void FollowerWrites::note_record(const crdt::Meta& meta) {
   const bool is_new =
       meta.stamp.origin == world_.store(errand_->member).self() && meta.stamp.hlc > clock_before_;
-  if (is_new && (errand_->is_repetition || names_.contains(meta.hash))) found_[meta.stamp] = meta;
+  if (is_new && names_.contains(meta.hash)) found_[meta.stamp] = meta;
 }
 
 void FollowerWrites::stepped(NodeId node) {
@@ -146,7 +159,8 @@ void FollowerWrites::stepped(NodeId node) {
 
 void FollowerWrites::report(const crdt::Meta& meta) {
   const std::vector<Call*>& calls = calls_of(meta.hash);
-  // All sets of a key have the same attributes.
+  // All sets of a key have the same attributes. Those of a load depend on its version.
+  const crdt::BlockRef held = world_.store(errand_->member).peek(meta.hash).value_or(crdt::Outgoing{}).block;
   const auto set = std::ranges::find_if(calls, [](const Call* call) { return !call->write.deleted; });
   if (errand_->is_repetition) repetitions_.insert(meta.stamp);
   world_.report_write({.key = names_[meta.hash],
@@ -158,7 +172,10 @@ void FollowerWrites::report(const crdt::Meta& meta) {
                        .id = errand_->call != nullptr ? errand_->call->write.id : world_.next_write_id(),
                        .made_at = world_.now(),
                        .made_by = errand_->member,
-                       .attributes = meta.deleted || set == calls.end() ? "" : (*set)->write.attributes});
+                       .attributes = meta.deleted ? ""
+                                     : set != calls.end()
+                                         ? (*set)->write.attributes
+                                         : std::string{held ? held->attributes().bytes() : ""}});
   for (Call* call : calls) {
     if (call->node == errand_->follower) call->latest_stamp = std::max(call->latest_stamp, meta.stamp.hlc);
     const bool is_repeated = errand_->is_repetition && call->node == errand_->follower &&

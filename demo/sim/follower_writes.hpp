@@ -82,6 +82,7 @@ class FollowerWrites final : public Watcher {
 
  private:
   [[nodiscard]] bool sees_followers() const override { return true; }
+  void delegates(NodeId node, gossip::CallId id, const gossip::Errand& errand) override;
   void decided(NodeId node, const gossip::Output& output) override;
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
   void sending(NodeId from, NodeId to, const Frame& frame) override;

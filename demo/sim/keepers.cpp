@@ -10,13 +10,15 @@ using Action = crdt::Operation::Action;
 using Condition = crdt::Operation::Condition;
 
 constexpr Ms kept_ttl{120'000};
+/// The second region counts in this unit, so that a sum shows the share of each region.
+constexpr std::int64_t far_unit = 1 << 20;
 constexpr const char* confirmed_key = "confirmed";
 
 }  // namespace
 
 Keepers::Keepers(World& world, Callers& callers, std::uint64_t seed, std::size_t keys)
     : world_{world}, callers_{callers}, random_{seed} {
-  kept_.push_back({.key = "count:near", .kind = Kind::count});
+  kept_.push_back({.key = "count", .kind = Kind::count});
   for (std::size_t i = 1; i < keys; ++i) {
     kept_.push_back({.key = "k" + std::to_string(i),
                      .kind = random_.pick({Kind::counter, Kind::lock, Kind::session, Kind::touched_session}),
@@ -47,10 +49,8 @@ void Keepers::use(Kept& kept) {
   const NodeId home = kept.home = serving_node(0, kept.home);
   if (kept.kind == Kind::counter) return increment(any_node(0), kept);
   if (kept.kind == Kind::count) {
-    increment(home, kept);
-    if (world_.regions().size() == 1) return;
-    increment(any_node(1), far_cell_);
-    return read_far_cell(home, false);
+    if (world_.regions().size() > 1) count(any_node(1), far_unit);
+    return count(home, 1);
   }
   // A session is seldom asked for on another node, because that would refresh it at its owner.
   if (kept.kind == Kind::lock || !kept.exists || random_.chance(20)) return add(any_node(0), kept);
@@ -75,7 +75,7 @@ void Keepers::increment(NodeId node, Kept& counter) {
        [this, node, &counter, floor = counter.done](const gossip::Decision& decision) {
          const std::int64_t sum = number_in(decision.entry);
          if (sum <= floor || sum > counter.begun) {
-           callers_.fail(counter.key.starts_with("count") ? "Count" : "In use", node,
+           callers_.fail("In use", node,
                          counter.key + " is " + std::to_string(sum) + " after " + std::to_string(floor));
          }
          counter.done = std::max(counter.done, sum);
@@ -91,22 +91,34 @@ void Keepers::add(NodeId node, Kept& lock) {
 }
 
 void Keepers::look_for(NodeId node, const Kept& kept) {
-  callers_.fetch(node, kept.key, gossip::Reach::region, [this, node, &kept](const crdt::BlockRef& entry) {
-    if (!entry && callers_.may_call(node)) callers_.fail("In use", node, kept.key + " is missed");
-  });
+  world_.process(node).read(kept.key, {.reach = Reach::region},
+                            [this, node, &kept](const crdt::BlockRef& entry) {
+                              if (!entry && callers_.may_call(node))
+                                callers_.fail("In use", node, kept.key + " is missed");
+                            });
 }
 
-/// Reads the other region's cell as Cache::count does.
-void Keepers::read_far_cell(NodeId node, bool must_be_exact) {
-  const std::int64_t floor = must_be_exact ? far_cell_.done : far_seen_[node];
-  callers_.fetch(node, far_cell_.key, gossip::Reach::region, [this, node, floor](const crdt::BlockRef& cell) {
-    const std::int64_t counted = number_in(cell);
-    if ((counted < floor && callers_.may_call(node)) || counted > far_cell_.begun)
+void Keepers::count(NodeId node, std::int64_t amount, bool must_be_exact) {
+  const bool is_near = world_.region(node) == 0;
+  Kept& own = is_near ? kept_.front() : far_cell_;
+  own.begun += amount != 0 ? 1 : 0;
+  const auto check = [=, this, &own, floor = own.done + (amount != 0 ? 1 : 0),
+                      far_floor =
+                          must_be_exact ? far_cell_.done : far_seen_[node]](const Counting::Result& result) {
+    if (!result.sum && callers_.may_call(node)) callers_.fail("Answers", node, "no answer for the count");
+    if (!result.sum) return;
+    const std::int64_t far = *result.sum / far_unit, here = is_near ? *result.sum % far_unit : far;
+    if (here < floor || here > own.begun || far > far_cell_.begun ||
+        (far < far_floor && callers_.may_call(node)))
       callers_.fail("Count", node,
-                    "the other region has counted " + std::to_string(far_cell_.done) +
-                        ", but the sum includes " + std::to_string(counted));
-    far_seen_[node] = std::max(far_seen_[node], counted);
-  });
+                    "its region has counted " + std::to_string(own.done) + " and the second " +
+                        std::to_string(far_cell_.done) + ", but the sum has " + std::to_string(here) +
+                        " and " + std::to_string(far));
+    own.done = std::max(own.done, here);
+    far_seen_[node] = std::max(far_seen_[node], far);
+  };
+  world_.process(node).start<Counting>(check, kept_.front().key, amount, world_.spec(node).store.max_ttl,
+                                       AtomicOptions{.timeout = gossip::patience_for_takeover});
 }
 
 void Keepers::write_confirmed() {
@@ -134,8 +146,7 @@ void Keepers::check_end() {
   world_.events().run_until(world_.now() + 1s);
   for (NodeId node = 0; node < world_.size(); ++node) {
     if (world_.region(node) != 0) continue;
-    for (const Kept& kept : kept_) look_for(node, kept);
-    if (world_.regions().size() > 1) read_far_cell(node, true);
+    for (const Kept& kept : kept_) kept.kind == Kind::count ? count(node, 0, true) : look_for(node, kept);
   }
   world_.events().run_until(world_.now() + 1s);
 }

@@ -47,14 +47,14 @@ class Keepers final : public Watcher {
   void increment(NodeId node, Kept& counter);
   void add(NodeId node, Kept& lock);
   void look_for(NodeId node, const Kept& kept);
-  void read_far_cell(NodeId node, bool must_be_exact);
+  void count(NodeId node, std::int64_t amount, bool must_be_exact = false);
   void write_confirmed();
 
   World& world_;
   Callers& callers_;
   Random random_;
   std::vector<Kept> kept_;
-  Kept far_cell_{.key = "count:far"};        // The second region's cell of the count.
+  Kept far_cell_;  // The second region's share of the count. The first region's is the first of `kept_`.
   std::map<NodeId, std::int64_t> far_seen_;  // The highest value of that cell that each node has read.
   Stamp confirmed_;                          // The last confirmed write.
   std::uint64_t step_ = 0;

@@ -57,6 +57,7 @@ void LeaseChecker::check_shared(NodeId node, const Wait& wait, const crdt::Block
 
 void LeaseChecker::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id,
                               const gossip::LoadResult& result) {
+  if (node < waits_.size()) std::erase_if(waits_[node], [&](const Wait& wait) { return wait.id == id; });
   Leases& leases = leases_of(node, hash);
   const auto holder = std::ranges::find(leases.holders, id, &Holder::id);
   if (holder == leases.holders.end()) return;

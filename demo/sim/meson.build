@@ -11,7 +11,6 @@ sim_sources = files(
   'cache_load.cpp',
   'call_check.cpp',
   'call_users.cpp',
-  'callers.cpp',
   'checker.cpp',
   'cluster.cpp',
   'cluster_followers.cpp',
@@ -29,7 +28,9 @@ sim_sources = files(
   'keepers.cpp',
   'late_joiner.cpp',
   'lease_checker.cpp',
+  'load_call.cpp',
   'load_checker.cpp',
+  'load_users.cpp',
   'meter.cpp',
   'mirror_checker.cpp',
   'mute_checker.cpp',
@@ -38,6 +39,7 @@ sim_sources = files(
   'outlier_checker.cpp',
   'plan.cpp',
   'pooled_lru.cpp',
+  'process.cpp',
   'recorder.cpp',
   'regions.cpp',
   'repetition_checker.cpp',
@@ -58,5 +60,5 @@ sim_sources = files(
 )
 
 sim_lib = static_library('sim', sim_sources,
-  dependencies : [engine_dep, zlib_dep, zstd_dep], include_directories : root_inc, implicit_include_directories : false)
-sim_dep = declare_dependency(link_with : sim_lib, include_directories : root_inc, dependencies : [engine_dep, zlib_dep, zstd_dep])
+  dependencies : [lib_dep, zlib_dep, zstd_dep], include_directories : root_inc, implicit_include_directories : false)
+sim_dep = declare_dependency(link_with : sim_lib, include_directories : root_inc, dependencies : [lib_dep, zlib_dep, zstd_dep])

@@ -12,7 +12,7 @@ void RepetitionChecker::wrote(NodeId node, const Write& write) {
   const auto explains = [&](const Call* call) {
     if (!write.deleted)
       return !call->answer && write.as_of.ms() <= writes_.latest_time_of(*call) + faults_.max_drift;
-    return (call->is_unanswered() && call->is_erase) || world_.spec(node).is_protocol_8 ||
+    return (call->is_unanswered() && call->is_erase) || world_.spec(node).protocol == 8 ||
            writes_.may_be_too_far_ahead(*call);
   };
   if (std::ranges::any_of(writes_.sources_of(write), explains)) return;
@@ -74,7 +74,7 @@ void RepetitionChecker::begin_link(List& list) const {
   list.link = list.attached;
   std::erase_if(list.rows, [&](const auto& each) {
     const std::optional<Stamp>& until = each.second.listed_until;
-    return world_.spec(list.member).is_protocol_8 || (until && until->hlc <= list.released[until->origin]);
+    return world_.spec(list.member).protocol == 8 || (until && until->hlc <= list.released[until->origin]);
   });
   for (auto& [hash, row] : list.rows) row = {row.call, list.attached, true};
 }

@@ -34,6 +34,7 @@ constexpr unsigned cpu_seconds_max = 120, seconds_max = 1'800;
 Tally tally_of(Cluster& cluster) {
   const auto e = cluster.world().total_stats();
   const auto s = cluster.world().total_store_stats();
+  const auto l = cluster.world().total_load_counts();
   Tally tally{{"messages", cluster.world().network().frames_delivered()},
               {"writes", cluster.world().writes()},
               {"steps checked", cluster.checker().checks()},
@@ -82,10 +83,16 @@ Tally tally_of(Cluster& cluster) {
               {"loads stored that hid a later write for a while", cluster.loads().hid()},
               {"loads refused", cluster.users().loads_refused()},
               {"tags erased", cluster.entry_users().tag_erases()},
-              {"refreshes", cluster.entry_users().refreshes()},
-              {"remembered empty results returned", cluster.entry_users().absent_hits()},
-              {"stale values returned by failed loads", cluster.entry_users().stale_hits()},
+              {"loaders run", l.loads},
+              {"loads shared", l.loads_shared},
+              {"loads in batches", cluster.load_users().batches()},
+              {"loads given up", cluster.load_users().given_up()},
+              {"refreshes", l.loads_refreshing},
+              {"verifications", l.verifications},
+              {"verifications that erased", l.verify_mismatches},
+              {"stale values returned by loads", l.stale_served},
               {"nodes of protocol 5", cluster.faults().protocol_5},
+              {"nodes of protocols 6 and 7", cluster.faults().protocol_6 + cluster.faults().protocol_7},
               {"writes lost with their node", cluster.checker().history().lost()}};
   for (std::size_t i = 0; i < Nemesis::kinds; ++i)
     tally.emplace_back(Nemesis::name(i), cluster.nemesis().counts()[i]);
@@ -278,6 +285,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     cluster.settles_followers_within(agreement_timeout(faults));
     keeps_flapping = !settle(cluster, options.quiet_for);
     cluster.bystanders().check_end();
+    cluster.ends_calls_within(Us{faults.load_max} + 5s);
     if (!keeps_flapping) cluster.writes_in_real_time();
     if (!keeps_flapping && faults.drains != 0) check_drain(cluster, agreement_timeout(faults));
     cluster.resyncs_beside_erasures();

@@ -2,7 +2,6 @@
 #include "demo/sim/workload.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 
 namespace geolru::sim {
@@ -22,19 +21,8 @@ std::size_t Zipf::draw(Random& random) const {
   return std::min<std::size_t>(static_cast<std::size_t>(it - cumulative_.begin()), cumulative_.size() - 1);
 }
 
-void claim_and_load(World& world, NodeId node, const std::string& key,
-                    const std::function<void(std::optional<gossip::ClaimId> lease)>& begin_load) {
-  const bool asks = world.claim(node, key, [&world, node, key, begin_load](const gossip::Claimed& claimed) {
-    using Answer = gossip::Claimed::Answer;
-    if (claimed.answer == Answer::granted) return begin_load(claimed.id);
-    if (claimed.answer == Answer::alone) return begin_load(std::nullopt);
-    static_cast<void>(world.get(node, key));
-  });
-  if (!asks) begin_load(std::nullopt);
-}
-
-MixedLoad::MixedLoad(World& world, const Faults& faults, std::uint64_t seed)
-    : world_{world}, faults_{faults}, random_{seed}, zipf_{faults.keys, 1.0} {}
+MixedLoad::MixedLoad(World& world, LoadUsers& loads, const Faults& faults, std::uint64_t seed)
+    : world_{world}, loads_{loads}, faults_{faults}, random_{seed}, zipf_{faults.keys, 1.0} {}
 
 void MixedLoad::run() {
   running_ = true;
@@ -73,60 +61,28 @@ void MixedLoad::operate(NodeId node) {
   }
   if (is(f.erases)) return world_.erase(node, k);
   if (is(f.gets)) return read(node, k);
-  if (is(f.loads)) return random_.chance(100) ? herd(node, k) : load(node, k);
+  if (is(f.loads)) return random_.chance(100) ? herd(node, k) : loads_.load(node, k);
   if (is(f.races)) return race(k);
   if (random_.chance(100)) world_.clear(node);
 }
 
-/// Misses take turns at every purpose of a fetch, so that waiting and background requests for one key meet.
+/// Reads take turns, so that waiting and background requests for one key meet.
 void MixedLoad::read(NodeId node, const std::string& key) {
-  using Purpose = gossip::FetchRequest::Purpose;
-  constexpr std::array purposes{Purpose::background, Purpose::fetch, Purpose::rewrite, Purpose::load};
-  const Purpose purpose = purposes.at(operations_ % purposes.size());
-  if (purpose == Purpose::background) return static_cast<void>(world_.get(node, key));
-  if (!world_.look_up(node, key) && world_.store(node).may_be_wanted(world_.hash(key), world_.wall(node)))
-    world_.fetch(node, key, purpose, faults_.load_max / 2);
+  if (operations_ % 3 == 0) return static_cast<void>(world_.get(node, key));
+  if (!world_.look_up(node, key))
+    world_.process(node).read(key, {.rewrites = operations_ % 3 == 1}, [](const crdt::BlockRef&) {});
 }
 
 void MixedLoad::herd(NodeId first, const std::string& key) {
   for (NodeId node = 0; node < world_.size(); ++node) {
     if (world_.region(node) == world_.region(first) && world_.up(node) && !world_.paused(node))
-      load(node, key);
+      loads_.load(node, key);
   }
 }
 
-void MixedLoad::load(NodeId node, const std::string& key) {
-  claim_and_load(world_, node, key, [this, node, key](auto lease) { begin_load(node, key, lease); });
-}
-
-/// One loader in five finds nothing, and one in ten throws. Writes overtake some of the others.
-void MixedLoad::begin_load(NodeId node, const std::string& key, std::optional<gossip::ClaimId> lease) {
-  using Kind = gossip::LoadResult::Kind;
-  const LoadId load = world_.begin_load(node, key);
-  const Ms ttl = random_.pick(faults_.ttls);
-  const auto takes = 1 + random_.below(static_cast<std::uint64_t>(faults_.load_max.count()) * 1000);
-  const auto draw = random_.below(10);
-  const Kind kind = draw < 2 ? Kind::nothing : draw < 3 ? Kind::failed : Kind::value;
-  world_.events().after(Us{static_cast<std::int64_t>(takes)}, [this, node, key, load, ttl, lease, kind,
-                                                               incarnation = world_.incarnations(node)] {
-    gossip::LoadResult result{.kind = kind};
-    if (kind != Kind::value) {
-      world_.give_up_load(node, load);
-    } else {
-      result = end_load(node, load, ttl) ? world_.last_loaded() : gossip::LoadResult{.kind = Kind::failed};
-    }
-    const bool is_there = world_.up(node) && world_.incarnations(node) == incarnation && !world_.paused(node);
-    if (lease && is_there) world_.end_claim(node, key, *lease, result);
-  });
-}
-
-bool MixedLoad::end_load(NodeId node, LoadId load, Ms ttl) {
-  if (!running_ || !world_.up(node) || world_.paused(node)) {
-    world_.give_up_load(node, load);
-    return false;
-  }
-  if (!world_.finish_load(node, load, ttl)) ++loads_refused_;
-  return true;
+void MixedLoad::end_load(NodeId node, LoadId load) {
+  if (!running_ || !world_.up(node) || world_.paused(node)) return world_.give_up_load(node, load);
+  if (!world_.finish_load(node, load, faults_.max_ttl)) ++loads_refused_;
 }
 
 void MixedLoad::race(const std::string& key) {
@@ -140,7 +96,7 @@ void MixedLoad::race(const std::string& key) {
     const NodeId node = any_node();
     if (!running_ || !world_.up(node) || world_.paused(node)) return;
     const LoadId begun = world_.begin_load(node, key);
-    soon([this, node, begun] { end_load(node, begun, faults_.max_ttl); });
+    soon([this, node, begun] { end_load(node, begun); });
   };
   write();
   for (unsigned i = random_.pick({1u, 2u, 4u}); i > 0; --i) soon(load);

@@ -6,8 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "demo/sim/faults.hpp"
-#include "demo/sim/world.hpp"
+#include "demo/sim/load_users.hpp"
 
 namespace geolru::sim {
 
@@ -21,15 +20,10 @@ class Zipf {
   std::vector<double> cumulative_;
 };
 
-/// Handles a miss as `get_or_load` does. Claims the key's lease, and then either reads the value that another
-/// node has loaded, or calls `begin_load`, with the lease if this node got it.
-void claim_and_load(World& world, NodeId node, const std::string& key,
-                    const std::function<void(std::optional<gossip::ClaimId> lease)>& begin_load);
-
 /// The mixed operations that a Faults asks for.
 class MixedLoad {
  public:
-  MixedLoad(World& world, const Faults& faults, std::uint64_t seed);
+  MixedLoad(World& world, LoadUsers& loads, const Faults& faults, std::uint64_t seed);
   /// Starts the workload, or resumes it after stop().
   void run();
   void stop() {
@@ -46,10 +40,7 @@ class MixedLoad {
   /// Every node of a region loads the key at the same moment.
   void herd(NodeId first, const std::string& key);
   void read(NodeId node, const std::string& key);
-  void load(NodeId node, const std::string& key);
-  void begin_load(NodeId node, const std::string& key, std::optional<gossip::ClaimId> lease);
-  /// Returns false if the load was given up.
-  bool end_load(NodeId node, LoadId load, Ms ttl);
+  void end_load(NodeId node, LoadId load);
   /// Some nodes write and load one key within the time that clocks may be apart.
   void race(const std::string& key);
   /// Within that time, or an eighth of it.
@@ -58,6 +49,7 @@ class MixedLoad {
   [[nodiscard]] std::string key();
 
   World& world_;
+  LoadUsers& loads_;
   const Faults faults_;
   Random random_;
   Zipf zipf_;

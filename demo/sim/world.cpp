@@ -44,7 +44,11 @@ World::World(WorldOptions options)
   retired_.lives = 0;
 }
 
-World::~World() = default;
+World::~World() {
+  for (const auto& node : nodes_) {
+    if (node->process) node->process->stop();
+  }
+}
 
 NodeId World::add(NodeSpec spec) {
   auto node = std::make_unique<Node>();
@@ -100,7 +104,12 @@ void World::start(NodeId id) {
   Node& node = *nodes_[id];
   const auto origin = static_cast<Origin>(random_.next() | 1);
   node.spec.store.placement_secret = static_cast<std::uint64_t>(origin);
-  node.store = std::make_unique<crdt::Store>(node.spec.store, origin);
+  Options of_calls{.max_ttl = node.spec.store.max_ttl, .region = node.spec.region};
+  of_calls.reach = static_cast<Reach>(options_.reach);
+  of_calls.follow = node.spec.follows;
+  of_calls.serve_followers = node.spec.serves_followers;
+  node.process = std::make_unique<Process>(*this, id, of_calls, origin, ++last_process_ << 32,
+                                           options_.fetches || node.spec.follows);
   gossip::EngineOptions options;
   options.cluster = cluster_name;
   options.region = node.spec.region;
@@ -122,7 +131,7 @@ void World::start(NodeId id) {
   node.wake_at = Us::max();
   node.leaving = false;
   restore_snapshot(id, options);
-  node.engine = gossip::Engine::make(options, *node.store, now_at(id));
+  node.engine = gossip::Engine::make(options, node.process->store, now_at(id));
   for (Watcher* w : watchers_of(id)) w->started(id);
   events_.after(options_.sweep_every,
                 [this, id, incarnation = node.incarnation] { keep_up(id, incarnation); });
@@ -131,16 +140,18 @@ void World::start(NodeId id) {
 
 void World::retire(Node& node) {
   add_counters(retired_, node.engine->stats());
-  add_counters(retired_stores_, node.store->stats());
+  add_counters(retired_stores_, node.process->store.stats());
+  node.process->counts.add_to(retired_loads_);
+  node.process->stop();
   node.engine.reset();
   node.loads.clear();
-  node.claims.clear();
-  node.store.reset();
+  node.process.reset();
   node.wall_time.reset();
 }
 
 void World::crash(NodeId id, bool peers_learn) {
   for (Watcher* w : watchers_of(id)) w->crashing(id);
+  if (leaving(id) && !paused(id)) process(id).close();
   retire(*nodes_[id]);
   network_.host_gone(id, peers_learn);
 }
@@ -228,7 +239,7 @@ void World::happened(const std::string& what) {
 
 // -- What users do -----------------------------------------------------------------------------------
 
-std::string World::value(std::uint64_t id, std::size_t bytes, const std::string& text) const {
+std::string World::value(std::uint64_t id, std::size_t bytes, const std::string& text) {
   std::string value = std::to_string(id) + ':' + text;
   if (value.size() < bytes) value.resize(bytes, '.');
   return value;
@@ -304,56 +315,31 @@ bool World::finish_load(NodeId id, LoadId ended, Ms ttl, std::size_t bytes, cons
 
 std::optional<std::string> World::get(NodeId id, const std::string& key) {
   std::optional<std::string> value = look_up(id, key);
-  if (!value && store(id).may_be_wanted(hash(key), wall(id)))
-    fetch(id, key, gossip::FetchRequest::Purpose::background);
+  if (value) return value;
+  process(id).role().fetch_in_background(key);
+  drain(id);
   return value;
 }
 
 std::optional<std::string> World::look_up(NodeId id, const std::string& key) {
-  return show(id, key, store(id).get(key, wall(id)));
+  const crdt::BlockRef entry = look_up_entry(id, key);
+  return entry ? std::optional<std::string>{entry->value()} : std::nullopt;
 }
 
-std::optional<std::string> World::look_up_fetched(NodeId id, const std::string& key) {
-  return show(id, key, store(id).get_unused(key, wall(id)));
-}
-
-std::optional<std::string> World::show(NodeId id, const std::string& key, const crdt::BlockRef& block) {
-  std::optional<std::string> value;
-  if (block) value = block->value();
+crdt::BlockRef World::look_up_entry(NodeId id, const std::string& key) {
+  crdt::BlockRef entry = store(id).get(key, wall(id));
+  const auto value = entry ? std::optional<std::string>{entry->value()} : std::nullopt;
   for (Watcher* w : watchers_of(id)) w->read(id, key, value);
   for (Watcher* w : watchers_of(id)) w->stepped(id);
-  return value;
+  return entry;
 }
 
-bool World::fetch(NodeId id, const std::string& key, gossip::FetchRequest::Purpose purpose,
-                  std::optional<Us> load_time) {
-  if (!options_.fetches) return false;
-  const gossip::FetchRequest request{.hash = hash(key),
-                                     .reach = options_.reach,
-                                     .purpose = purpose,
-                                     .load_time = load_time,
-                                     .kind = gossip::kind_of_key(key)};
-  nodes_[id]->engine->fetch(now_at(id), {&request, 1});
-  drain(id);
-  return true;
-}
-
-bool World::claim(NodeId id, const std::string& key, std::function<void(const gossip::Claimed&)> then) {
-  if (options_.copies == 0) return false;
-  const KeyHash wanted = hash(key);
-  const gossip::ClaimId claim{++last_claim_};
-  nodes_[id]->claims.emplace(claim, std::move(then));
-  for (Watcher* w : watchers_of(id)) w->claims(id, wanted, claim);
-  nodes_[id]->engine->claim(now_at(id), wanted, claim);
-  drain(id);
-  return true;
-}
-
-void World::end_claim(NodeId id, const std::string& key, gossip::ClaimId claim,
-                      const gossip::LoadResult& result) {
-  for (Watcher* w : watchers_of(id)) w->ends_claim(id, hash(key), claim, result);
-  nodes_[id]->engine->end_claim(now_at(id), hash(key), claim, result);
-  drain(id);
+Counters World::total_load_counts() const {
+  Counters sum = retired_loads_;
+  for (const auto& node : nodes_) {
+    if (node->process) node->process->counts.add_to(sum);
+  }
+  return sum;
 }
 
 gossip::EngineStats World::total_stats() const {
@@ -367,7 +353,7 @@ gossip::EngineStats World::total_stats() const {
 StoreCounters World::total_store_stats() const {
   StoreCounters sum = retired_stores_;
   for (const auto& node : nodes_) {
-    if (node->store) add_counters(sum, node->store->stats());
+    if (node->process) add_counters(sum, node->process->store.stats());
   }
   return sum;
 }

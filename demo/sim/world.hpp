@@ -1,4 +1,4 @@
-// demo/sim/world.hpp – a cluster in one process and in virtual time: the very Engine and Store that run in
+// demo/sim/world.hpp – a cluster in one process and in virtual time: the very calls, Engine and Store that run in
 // production, with clocks that lie and a network that fails. Serialised.
 #pragma once
 
@@ -10,10 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "crdt/store/store.hpp"
-#include "demo/sim/network.hpp"
-#include "gossip/core/wall_time.hpp"
-#include "gossip/engine.hpp"
+#include "demo/sim/process.hpp"
 
 namespace geolru::sim {
 
@@ -35,12 +32,11 @@ struct NodeSpec {
   bool dialable = true;
   std::vector<std::string> seeds;
   crdt::StoreOptions store;
-  bool is_protocol_5 = false;    ///< Its links use protocol 5.
-  std::uint64_t identity = 0;    ///< See gossip::EngineOptions::identity.
+  std::uint32_t protocol = gossip::protocol_version;  ///< Its links use at most this version.
+  std::uint64_t identity = 0;                         ///< See gossip::EngineOptions::identity.
   bool saves_snapshots = false;  ///< The node saves a snapshot when it leaves, and starts from it.
   bool serves_followers = false, follows = false;
   std::string preferred_member = {};
-  bool is_protocol_8 = false;  ///< Its links use protocol 8.
 };
 
 /// Store options that hold so many entries and so many stubs, whatever they weigh.
@@ -86,9 +82,6 @@ class Watcher {
   virtual ~Watcher() = default;
   virtual void wrote(NodeId, const Write&) {}
   virtual void read(NodeId, const std::string& /*key*/, const std::optional<std::string>& /*value*/) {}
-  /// Whether the value that was asked of others is in the node's store. May come before World::fetch()
-  /// returns.
-  virtual void fetch_ended(NodeId, KeyHash, bool /*found*/) {}
   /// Called for every output of an engine, before it is carried out.
   virtual void decided(NodeId, const gossip::Output&) {}
   virtual void sending(NodeId /*from*/, NodeId /*to*/, const Frame&) {}
@@ -114,6 +107,8 @@ class Watcher {
   virtual void claims(NodeId, KeyHash, gossip::ClaimId) {}  ///< The node asks for the lease on loading a key.
   virtual void claimed(NodeId, const gossip::Claimed&) {}
   virtual void ends_claim(NodeId, KeyHash, gossip::ClaimId, const gossip::LoadResult&) {}
+  virtual void delegates(NodeId, gossip::CallId, const gossip::Errand&) {
+  }  ///< The follower's engine gets it next.
   virtual void said(NodeId, gossip::Severity, const std::string&) {}
   virtual void happened(const std::string& /*what*/) {}  ///< A fault, for people.
 };
@@ -202,8 +197,6 @@ class World : private Hosts {
                  const crdt::EntryOptions& entry);
   void finish_entry_load(NodeId node, LoadId load, Ms ttl, const crdt::EntryOptions& entry,
                          std::optional<WallMs> source = std::nullopt);
-  /// Ends a load that found nothing by removing the key's value.
-  void finish_empty_load(NodeId node, LoadId load);
   void erase_tag(NodeId node, const std::string& tag);
   [[nodiscard]] const crdt::Load::Begun& begun(NodeId node, LoadId load) const {
     return nodes_[node]->loads.at(load).load.begun();
@@ -213,26 +206,16 @@ class World : private Hosts {
   std::optional<std::string> get(NodeId node, const std::string& key);
   /// Looks here, and asks nobody.
   std::optional<std::string> look_up(NodeId node, const std::string& key);
-  /// The same for who had it fetched, which does not count as another use.
-  std::optional<std::string> look_up_fetched(NodeId node, const std::string& key);
-  /// Asks other nodes for the value, as far as the world's reach allows for this purpose. Unless the purpose is
-  /// `background`, Watcher::fetch_ended() tells the outcome. Returns false if this world has no fetches.
-  bool fetch(NodeId node, const std::string& key, gossip::FetchRequest::Purpose purpose,
-             std::optional<Us> load_time = std::nullopt);
-  /// Claims the lease on a key, and calls `then` with the answer unless the node is down or paused by then.
-  /// Returns false if nodes in this world do not share keys.
-  bool claim(NodeId node, const std::string& key, std::function<void(const gossip::Claimed&)> then);
-  void end_claim(NodeId node, const std::string& key, gossip::ClaimId claim,
-                 const gossip::LoadResult& result);
+  crdt::BlockRef look_up_entry(NodeId node, const std::string& key);
+  /// Makes the node's other calls. Only while it is up.
+  [[nodiscard]] Process& process(NodeId node) { return *nodes_[node]->process; }
+  bool is_source_down = false;  ///< While this is set, the loaders of all processes throw.
   /// Gives a node's engine any other input, and carries out the outputs.
   void act(NodeId node, const std::function<void(gossip::Engine&, gossip::Now)>& input);
-  /// Returns the value of the latest finish_load(), stored or not, as the result for end_claim().
-  [[nodiscard]] gossip::LoadResult last_loaded(std::size_t bytes = 0) const {
-    return gossip::LoadResult::of(value(last_write_, bytes, {}));
-  }
-  /// Returns the id for a write that a follower is about to pass to its member.
+  [[nodiscard]] static std::string value(std::uint64_t id, std::size_t bytes, const std::string& text);
+  /// Returns the id for a write that a loader or a follower is about to make.
   [[nodiscard]] std::uint64_t next_write_id() { return ++last_write_; }
-  /// Tells the watchers of a write that a member's engine has made for a follower.
+  /// Tells the watchers of a write that a member's engine or library has made.
   void report_write(const Write& write);
   /// The write that a value was made by, or 0.
   [[nodiscard]] static std::uint64_t write_id(const std::string& value);
@@ -259,15 +242,17 @@ class World : private Hosts {
   }
   [[nodiscard]] std::uint32_t incarnations(NodeId node) const { return nodes_[node]->incarnation; }
   /// Only while it is up.
-  [[nodiscard]] crdt::Store& store(NodeId node) { return *nodes_[node]->store; }
+  [[nodiscard]] crdt::Store& store(NodeId node) { return process(node).store; }
   [[nodiscard]] gossip::Engine& engine(NodeId node) { return *nodes_[node]->engine; }
   [[nodiscard]] KeyHash hash(const std::string& key) const { return crdt::hash_key(key, hash_seed_); }
   [[nodiscard]] std::uint64_t writes() const { return last_write_; }
   /// Of all engines that ever ran here.
   [[nodiscard]] gossip::EngineStats total_stats() const;
   [[nodiscard]] StoreCounters total_store_stats() const;
+  [[nodiscard]] Counters total_load_counts() const;
 
  private:
+  friend class Process;
   struct UnderWay {
     crdt::Load load;
     std::string key;
@@ -280,9 +265,8 @@ class World : private Hosts {
     bool leaving = false;
     std::string snapshot;  // The file on the node's disk, or empty.
     bool was_restored = false;
-    std::unique_ptr<crdt::Store> store;
-    std::map<LoadId, UnderWay> loads;                                               // of the store
-    std::map<gossip::ClaimId, std::function<void(const gossip::Claimed&)>> claims;  // Not answered yet.
+    std::unique_ptr<Process> process;
+    std::map<LoadId, UnderWay> loads;  // of the store
     std::unique_ptr<gossip::Engine> engine;
     WallClock clock;
     std::unique_ptr<gossip::WallTime> wall_time;
@@ -320,15 +304,12 @@ class World : private Hosts {
   void check_clock(NodeId node);
   void begin_wall(NodeId node);
   void carry_out(NodeId node, gossip::Output& output);
-  std::optional<std::string> show(NodeId node, const std::string& key, const crdt::BlockRef& block);
-  void answer_claim(NodeId node, const gossip::Claimed& claimed);
   void resolve(NodeId node, const std::string& seed);
   void send(NodeId node, const gossip::Send& send);
   void schedule_wake(NodeId node, Us when);
   void wake(NodeId node, std::uint32_t incarnation);
   void keep_up(NodeId node, std::uint32_t incarnation);
   void note_write(NodeId node, Write write, const crdt::Written& written);
-  [[nodiscard]] std::string value(std::uint64_t id, std::size_t bytes, const std::string& text) const;
   void retire(Node& node);
   void save_snapshot(NodeId node, std::string_view cluster);
   void restore_snapshot(NodeId node, gossip::EngineOptions& options);
@@ -343,10 +324,11 @@ class World : private Hosts {
   std::vector<Watcher*> watchers_, follower_watchers_;
   std::uint64_t last_write_ = 0;
   std::uint64_t last_load_ = 0;
-  std::uint64_t last_claim_ = 0;
+  std::uint64_t last_process_ = 0;
   unsigned records_lost_ = 0;  // per mille
   gossip::EngineStats retired_;
   StoreCounters retired_stores_;
+  Counters retired_loads_;
 };
 
 }  // namespace geolru::sim

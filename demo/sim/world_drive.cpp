@@ -96,11 +96,11 @@ void World::carry_out(NodeId id, gossip::Output& output) {
     return network_.dial(id, wish->link, wish->address);
   if (const auto* wish = std::get_if<gossip::Disconnect>(&output)) return network_.disconnect(id, wish->link);
   if (const auto* wish = std::get_if<gossip::Resolve>(&output)) return resolve(id, wish->name);
-  if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) {
-    for (Watcher* w : watchers_of(id)) w->fetch_ended(id, ended->hash, ended->found);
-    return;
+  const auto* const claimed = std::get_if<gossip::Claimed>(&output);
+  if (claimed != nullptr && claimed->answer != gossip::Claimed::Answer::taken) {
+    for (Watcher* w : watchers_of(id)) w->claimed(id, *claimed);
   }
-  if (const auto* claimed = std::get_if<gossip::Claimed>(&output)) return answer_claim(id, *claimed);
+  process(id).on_output(output);
   if (const auto* log = std::get_if<gossip::Log>(&output)) {
     for (Watcher* w : watchers_of(id)) w->said(id, log->severity, log->text);
   }
@@ -109,17 +109,6 @@ void World::carry_out(NodeId id, gossip::Output& output) {
 void World::act(NodeId id, const std::function<void(gossip::Engine&, gossip::Now)>& input) {
   input(engine(id), now_at(id));
   drain(id);
-}
-
-/// Handling an output must not change the world, so the waiting users resume in an event of their own.
-void World::answer_claim(NodeId id, const gossip::Claimed& claimed) {
-  for (Watcher* w : watchers_of(id)) w->claimed(id, claimed);
-  auto waiting = nodes_[id]->claims.extract(claimed.id);
-  if (waiting.empty()) return;
-  events_.after(
-      Us{0}, [this, id, incarnation = nodes_[id]->incarnation, claimed, then = std::move(waiting.mapped())] {
-        if (up(id) && nodes_[id]->incarnation == incarnation && !paused(id)) then(claimed);
-      });
 }
 
 void World::send(NodeId id, const gossip::Send& message) {
@@ -162,11 +151,11 @@ void World::schedule_wake(NodeId id, Us when) {
 
 void World::keep_up(NodeId id, std::uint32_t incarnation) {
   Node& node = *nodes_[id];
-  if (!node.store || node.incarnation != incarnation) return;
+  if (!node.process || node.incarnation != incarnation) return;
   if (!paused(id)) {
     check_clock(id);
     if (node.engine->has_output()) drain(id);
-    node.store->sweep(slots_per_sweep, wall(id));
+    node.process->store.sweep(slots_per_sweep, wall(id));
     for (Watcher* w : watchers_of(id)) w->stepped(id);
   }
   events_.after(options_.sweep_every, [this, id, incarnation] { keep_up(id, incarnation); });

@@ -53,35 +53,17 @@ void World::finish_entry_load(NodeId id, LoadId ended, Ms ttl, const crdt::Entry
              *written);
 }
 
-void World::finish_empty_load(NodeId id, LoadId ended) {
-  auto node = nodes_[id]->loads.extract(ended);
-  if (node.empty()) return;
-  auto& [load, key, began] = node.mapped();
-  const Hlc as_of = load.as_of();
-  const auto written = store(id).finish_load_empty(std::move(load), key, wall(id));
-  if (!written) return;
-  note_write(id,
-             {.key = key,
-              .hash = hash(key),
-              .as_of = as_of,
-              .ttl = spec(id).store.max_ttl,
-              .deleted = true,
-              .id = ++last_write_,
-              .load_began = began},
-             *written);
-}
-
 /// A node of an older protocol runs today's engine, but both ends of each of its links hear the other's hello
 /// with that version. So both use only the messages and rules of that protocol on the link.
 Frame World::as_heard(NodeId to, NodeId from, const Frame& frame) const {
-  const bool is_protocol_5 = spec(to).is_protocol_5 || spec(from).is_protocol_5;
-  if (!is_protocol_5 && !spec(to).is_protocol_8 && !spec(from).is_protocol_8) return frame;
+  const std::uint32_t protocol = std::min(spec(to).protocol, spec(from).protocol);
+  if (protocol == gossip::protocol_version) return frame;
   const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
   if (gossip::carries_registers(payload)) return frame;
   gossip::Decoded decoded = gossip::decode(payload, {spec(to).store.max_ttl, hash_seed_});
   auto* const hello = std::get_if<gossip::Hello>(std::get_if<gossip::Received>(&decoded));
   if (hello == nullptr) return frame;
-  hello->version = is_protocol_5 ? 5 : 8;
+  hello->version = std::max(protocol, hello->version_lowest);
   return gossip::encode(*hello);
 }
 

@@ -11,7 +11,7 @@ void World::save_snapshot(NodeId id, std::string_view cluster) {
   Node& node = *nodes_[id];
   if (!node.spec.saves_snapshots || node.engine->clock_is_wrong()) return;
   const gossip::SavedState state = node.engine->save(now_at(id));
-  gossip::snapshot::write(*node.store, cluster, state, wall(id),
+  gossip::snapshot::write(node.process->store, cluster, state, wall(id),
                           [&](std::string_view bytes) { node.snapshot += bytes; });
   for (Watcher* w : watchers_) w->saved(id, state);
 }
@@ -32,8 +32,9 @@ void World::restore_snapshot(NodeId id, gossip::EngineOptions& options) {
     return copied;
   };
   try {
-    options.restart.restored =
-        gossip::snapshot::read(*node.store, options.cluster, options.restart.max_age, wall(id), source).state;
+    options.restart.restored = gossip::snapshot::read(node.process->store, options.cluster,
+                                                      options.restart.max_age, wall(id), source)
+                                   .state;
     node.was_restored = true;
   } catch (const gossip::snapshot::Unusable& unusable) {
     // No simulated disk damages a file, so only the clock can be the reason.

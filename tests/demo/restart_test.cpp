@@ -72,7 +72,7 @@ struct Restarts {
 };
 
 /// Counts the versions that hand-overs offer to node 0, and those that node 0 offers.
-struct Offers final : Watcher {
+struct Offers final : sim::Watcher {
   explicit Offers(World& world) { world.watch(*this); }
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) override {
     const auto* message = std::get_if<gossip::ReceivedHandover>(received);

@@ -31,7 +31,7 @@ Words split_words(const std::string& line) {
 Ms to_ms(const std::string& text) { return std::chrono::duration_cast<Ms>(parse_time(text)); }
 
 /// Counts the registers that each node was sent by each other.
-class Traffic final : public Watcher {
+class Traffic final : public sim::Watcher {
  public:
   struct Count {
     int values = 0, others = 0;
