@@ -110,14 +110,12 @@ Ref entry_data(FetchedEntry& entry, Arguments) {
 
 Ref pending_has_ended(SharedPending& pending, Arguments) { return to_python(pending->wait(Ms::zero())); }
 
-Ref pending_wait(SharedPending& pending, Arguments) {
+void pending_wait(SharedPending& pending, Arguments) {
   while (!without_gil([&] { return pending->wait(signal_interval); })) check_signals();
-  return Ref::none();
 }
 
-Ref pending_listen(SharedPending& pending, Arguments arguments) {
+void pending_listen(SharedPending& pending, Arguments arguments) {
   pending->listen(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});
-  return Ref::none();
 }
 
 Ref pending_token(SharedPending& pending, Arguments) { return to_python(pending->result().token); }

@@ -85,13 +85,17 @@ PyCFunction as_c_function(Function* call) {
   return reinterpret_cast<PyCFunction>(reinterpret_cast<void (*)()>(call));
 }
 
-template <typename T>
-Ref call_with(Ref (*body)(T&, Arguments), PyObject* self, Arguments arguments) {
+template <typename Result, typename T>
+Result call_with(Result (*body)(T&, Arguments), PyObject* self, Arguments arguments) {
   return body(Box<T>::unwrap(self), arguments);
 }
-inline Ref call_with(Ref (*body)(Arguments), PyObject*, Arguments arguments) { return body(arguments); }
+template <typename Result>
+Result call_with(Result (*body)(Arguments), PyObject*, Arguments arguments) {
+  return body(arguments);
+}
 
 /// Returns the table entry for a method `Ref body(T&, Arguments)` or a function `Ref body(Arguments)`.
+/// If `body` returns void, Python gets None.
 template <auto body>
 PyMethodDef entry(const char* name) {
   const FastCall call = [](PyObject* self, PyObject* const* items, Py_ssize_t count) {

@@ -219,15 +219,11 @@ Ref call_wait(Call& call, Arguments) {
   return wrap_promise(*std::move(event));
 }
 
-Ref call_listen(Call& call, Arguments arguments) {
+void call_listen(Call& call, Arguments arguments) {
   call.state->hand_over(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});
-  return Ref::none();
 }
 
-Ref call_close(Call& call, Arguments) {
-  call.state->close();
-  return Ref::none();
-}
+void call_close(Call& call, Arguments) { call.state->close(); }
 
 Ref call_hit(Call& call, Arguments) { return to_python(call.hit); }
 
@@ -242,33 +238,22 @@ Ref call_is_verification(Call& call, Arguments) { return to_python(call.state->i
 
 Ref call_result(Call& call, Arguments) { return to_python(call.state->take_outcome()); }
 
-Ref promise_fulfil(SharedPromise& promise, Arguments arguments) {
-  if (arguments[0] == Py_None) {
-    promise->take().set_value(std::nullopt);
-    return Ref::none();
-  }
+void promise_fulfil(SharedPromise& promise, Arguments arguments) {
+  if (arguments[0] == Py_None) return promise->take().set_value(std::nullopt);
   Loaded loaded = loaded_of(arguments[0], arguments[1]);
   loaded.store = flag_of(arguments[2]);
   LoadPromise taken = promise->take();
   run_write(loaded.value.size(), [&] { taken.set_value(std::move(loaded)); });
-  return Ref::none();
 }
 
-Ref promise_fail(SharedPromise& promise, Arguments arguments) {
+void promise_fail(SharedPromise& promise, Arguments arguments) {
   const std::exception_ptr error = std::make_exception_ptr(LoaderError{arguments[0]});
   promise->take().set_exception(error);
-  return Ref::none();
 }
 
-Ref promise_abandon(SharedPromise& promise, Arguments) {
-  promise->abandon();
-  return Ref::none();
-}
+void promise_abandon(SharedPromise& promise, Arguments) { promise->abandon(); }
 
-Ref promise_note_caller_left(SharedPromise& promise, Arguments) {
-  promise->note_caller_left();
-  return Ref::none();
-}
+void promise_note_caller_left(SharedPromise& promise, Arguments) { promise->note_caller_left(); }
 
 }  // namespace
 

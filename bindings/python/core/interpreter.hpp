@@ -87,12 +87,18 @@ inline PyObject* missing = nullptr;
 /// Sets Python's error indicator from the C++ exception that is being handled.
 void translate_exception();
 
-/// Runs `body`, which returns a Ref, as a function of the C API: it returns a new reference, or null.
+/// Runs `body` as a function of the C API: it returns a new reference, or null. `body` returns a Ref, or
+/// nothing for None.
 template <typename Body>
 PyObject* guarded(Body body) {
   // A catch-all would stop the unwinding by which CPython ends daemon threads.
   try {
-    return body().release();
+    if constexpr (std::is_void_v<std::invoke_result_t<Body>>) {
+      body();
+      return Ref::none().release();
+    } else {
+      return body().release();
+    }
   } catch (const std::exception&) {
     translate_exception();
     return nullptr;

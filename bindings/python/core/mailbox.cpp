@@ -72,10 +72,7 @@ Ref fileno(SharedMailbox& mailbox, Arguments) { return to_python(mailbox->descri
 
 Ref take(SharedMailbox& mailbox, Arguments) { return mailbox->take(); }
 
-Ref close(SharedMailbox& mailbox, Arguments) {
-  mailbox->close();
-  return Ref::none();
-}
+void close(SharedMailbox& mailbox, Arguments) { mailbox->close(); }
 
 }  // namespace
 }  // namespace mailbox_methods

@@ -32,13 +32,12 @@ Ref process_local(Arguments) {
 }
 
 /// The module's types and threads belong to one interpreter, whose end must be that of the process.
-Ref require_main_interpreter(Arguments) {
+void require_main_interpreter(Arguments) {
   if (PyInterpreterState_GetID(PyInterpreterState_Get()) != 0) {
     raise(PyExc_ImportError,
           "geolru cannot run in a sub-interpreter; import it in the main interpreter. For mod_wsgi, set "
           "`WSGIApplicationGroup %{GLOBAL}`, and for uWSGI, `single-interpreter = true`");
   }
-  return Ref::none();
 }
 
 Ref create_module() {

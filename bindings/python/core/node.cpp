@@ -67,9 +67,8 @@ Ref node_predates_erase(Node& node, Arguments arguments) {
   return to_python(node.cache().predates_erase(key_of(arguments[0]), key_of(arguments[1])));
 }
 
-Ref node_note_decode_miss(Node& node, Arguments arguments) {
+void node_note_decode_miss(Node& node, Arguments arguments) {
   node.cache().note_decode_miss(flag_of(arguments[0]));
-  return Ref::none();
 }
 
 Ref node_set(Node& node, Arguments arguments) {
@@ -130,9 +129,8 @@ Ref node_drain(Node& node, Arguments arguments) {
   return wait_in_slices(duration_of(arguments[0]), [&](Ms slice) { return node.cache().drain(slice); });
 }
 
-Ref node_close(Node& node, Arguments) {
+void node_close(Node& node, Arguments) {
   without_gil([&] { node.cache().close(); });
-  return Ref::none();
 }
 
 }  // namespace

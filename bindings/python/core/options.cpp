@@ -41,16 +41,12 @@ Ref clock_create(Arguments) {
   return Box<SharedClock>::wrap(std::make_unique<SharedClock>(std::make_shared<ManualClock>()));
 }
 
-Ref clock_advance(SharedClock& clock, Arguments arguments) {
-  clock->advance(duration_of(arguments[0]));
-  return Ref::none();
-}
+void clock_advance(SharedClock& clock, Arguments arguments) { clock->advance(duration_of(arguments[0])); }
 
 Ref clock_elapsed(SharedClock& clock, Arguments) { return to_python(clock->elapsed()); }
 
-Ref options_set_clock(Options& options, Arguments arguments) {
+void options_set_clock(Options& options, Arguments arguments) {
   options.clock = Box<SharedClock>::unwrap(arguments[0]);
-  return Ref::none();
 }
 
 Ref options_create(Arguments) { return Box<Options>::wrap(std::make_unique<Options>()); }
@@ -65,26 +61,18 @@ Ref options_parse_duration(Arguments arguments) {
   return to_python(parse_duration(key_of(arguments[0])).count());
 }
 
-Ref options_set(Options& options, Arguments arguments) {
+void options_set(Options& options, Arguments arguments) {
   set_option(options, key_of(arguments[0]), key_of(arguments[1]));
-  return Ref::none();
 }
 
 /// Secrets bypass the text form, in which a comma would split them.
-Ref options_add_secret(Options& options, Arguments arguments) {
+void options_add_secret(Options& options, Arguments arguments) {
   options.secrets.emplace_back(key_of(arguments[0]));
-  return Ref::none();
 }
 
-Ref options_read_environment(Options& options, Arguments) {
-  options = options_from_env(options);
-  return Ref::none();
-}
+void options_read_environment(Options& options, Arguments) { options = options_from_env(options); }
 
-Ref options_check(Options& options, Arguments) {
-  check_options(options);
-  return Ref::none();
-}
+void options_check(Options& options, Arguments) { check_options(options); }
 
 /// Returns the options that the Python code acts on.
 Ref options_summary(Options& options, Arguments) {
