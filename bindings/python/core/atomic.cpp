@@ -82,11 +82,7 @@ DecidedCallback finish_decided(SharedPending pending) {
   };
 }
 
-std::int64_t amount_of(PyObject* object) {
-  const std::int64_t amount = PyLong_AsLongLong(object);
-  if (amount == -1 && PyErr_Occurred() != nullptr) throw ErrorIsSet{};
-  return amount;
-}
+std::int64_t amount_of(PyObject* object) { return checked(PyLong_AsLongLong(object)); }
 
 /// Reads a `geolru._decisions.CallTerms`.
 AtomicOptions atomic_options_of(const Node& node, PyObject* terms) {
@@ -158,9 +154,8 @@ Ref node_confirm(Node& node, Arguments arguments) {
 }
 
 Ref node_touch(Node& node, Arguments arguments) {
-  const double slack = PyFloat_AsDouble(arguments[2]);
-  if (PyErr_Occurred() != nullptr) throw ErrorIsSet{};
-  const TouchOptions options{.slack = slack, .renews = flag_of(arguments[3])};
+  const TouchOptions options{.slack = checked(PyFloat_AsDouble(arguments[2])),
+                             .renews = flag_of(arguments[3])};
   const std::string_view key = key_of(arguments[0]);
   const Ms ttl = duration_of(arguments[1]);
   return to_python(

@@ -5,12 +5,6 @@
 namespace geolru::python {
 namespace {
 
-template <typename Number>
-Number checked(Number number) {
-  if (number == static_cast<Number>(-1) && PyErr_Occurred() != nullptr) throw ErrorIsSet{};
-  return number;
-}
-
 std::optional<Ms> optional_duration_of(PyObject* object) {
   return object == Py_None ? std::nullopt : std::optional{duration_of(object)};
 }

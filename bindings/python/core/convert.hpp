@@ -19,6 +19,13 @@ using Ms = std::chrono::milliseconds;
 
 // -- From Python. A view is valid as long as the object. ---------------------------------------------------
 
+/// Returns the result of a function of the C API that fails with -1. Throws ErrorIsSet if it has failed.
+template <typename Number>
+Number checked(Number number) {
+  if (number == static_cast<Number>(-1) && PyErr_Occurred() != nullptr) throw ErrorIsSet{};
+  return number;
+}
+
 /// Returns a borrowed reference.
 [[nodiscard]] PyObject* item_of(PyObject* tuple, Py_ssize_t index);
 /// Returns the UTF-8 of a str, or the contents of a bytes object.
@@ -76,13 +83,13 @@ Ref tuple_of(Items&&... items) {
   return Ref{PyTuple_Pack(sizeof...(items), to_python(std::forward<Items>(items)).get()...)};
 }
 
+inline void append(const Ref& list, PyObject* item) { checked(PyList_Append(list.get(), item)); }
+
 /// Returns a list of `convert(item)` for each item.
 template <typename Range, typename Convert>
 Ref list_of(const Range& items, Convert convert) {
   Ref list{PyList_New(0)};
-  for (const auto& item : items) {
-    if (PyList_Append(list.get(), convert(item).get()) != 0) throw ErrorIsSet{};
-  }
+  for (const auto& item : items) append(list, convert(item).get());
   return list;
 }
 
@@ -91,8 +98,7 @@ class Fields {
  public:
   template <typename T>
   Fields& add(const char* name, T&& value) {
-    if (PyDict_SetItemString(dict_.get(), name, to_python(std::forward<T>(value)).get()) != 0)
-      throw ErrorIsSet{};
+    checked(PyDict_SetItemString(dict_.get(), name, to_python(std::forward<T>(value)).get()));
     return *this;
   }
   [[nodiscard]] Ref take() { return std::move(dict_); }

@@ -60,28 +60,25 @@ void Mailbox::close() {
   has_room_.notify_all();
 }
 
-namespace mailbox_methods {
 namespace {
 
-Ref create(Arguments arguments) {
+Ref mailbox_create(Arguments arguments) {
   auto mailbox = std::make_shared<Mailbox>(count_of(arguments[0]));
   return Box<SharedMailbox>::wrap(std::make_unique<SharedMailbox>(std::move(mailbox)));
 }
 
-Ref fileno(SharedMailbox& mailbox, Arguments) { return to_python(mailbox->descriptor()); }
+Ref mailbox_fileno(SharedMailbox& mailbox, Arguments) { return to_python(mailbox->descriptor()); }
 
-Ref take(SharedMailbox& mailbox, Arguments) { return mailbox->take(); }
+Ref mailbox_take(SharedMailbox& mailbox, Arguments) { return mailbox->take(); }
 
-void close(SharedMailbox& mailbox, Arguments) { mailbox->close(); }
+void mailbox_close(SharedMailbox& mailbox, Arguments) { mailbox->close(); }
 
 }  // namespace
-}  // namespace mailbox_methods
 
 void define_mailbox(PyObject* module) {
-  namespace m = mailbox_methods;
   static PyMethodDef methods[] = {
-      entry<m::fileno>("fileno"), entry<m::take>("take"), entry<m::close>("close"), {}};
-  static PyMethodDef functions[] = {entry<m::create>("mailbox"), {}};
+      entry<mailbox_fileno>("fileno"), entry<mailbox_take>("take"), entry<mailbox_close>("close"), {}};
+  static PyMethodDef functions[] = {entry<mailbox_create>("mailbox"), {}};
   Box<SharedMailbox>::define(module, "geolru._core.Mailbox", methods);
   if (PyModule_AddFunctions(module, functions) != 0) throw ErrorIsSet{};
 }

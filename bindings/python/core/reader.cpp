@@ -158,17 +158,12 @@ PyObject* reader_begin_load(PyObject* self, PyObject* const* items, Py_ssize_t c
   });
 }
 
-PyObject* reader_node(PyObject* self, PyObject*) {
+/// Returns a member of the reader, after opening this process's node if necessary.
+template <PyObject* Reader::*member>
+PyObject* reader_opened(PyObject* self, PyObject*) {
   return guarded([&] {
     node_of(self);
-    return Ref::share(reader_of(self).node);
-  });
-}
-
-PyObject* reader_own(PyObject* self, PyObject*) {
-  return guarded([&] {
-    node_of(self);
-    return Ref::share(reader_of(self).replica);
+    return Ref::share(reader_of(self).*member);
   });
 }
 
@@ -220,8 +215,8 @@ void define_reader(PyObject* module) {
        "returned if the loader finds no value, which is what its None means with `empty_ttl` or the raw "
        "codec.\n`type` rebuilds the value, as for `get_or_load`."},
       {"_begin_load", as_c_function(&reader_begin_load), METH_FASTCALL, nullptr},
-      {"_node", reader_node, METH_NOARGS, nullptr},
-      {"_own", reader_own, METH_NOARGS, nullptr},
+      {"_node", reader_opened<&Reader::node>, METH_NOARGS, nullptr},
+      {"_own", reader_opened<&Reader::replica>, METH_NOARGS, nullptr},
       {},
   };
   PyType_Slot slots[] = {

@@ -53,10 +53,6 @@ bool is_simple(PyObject* value) {
   return PyUnicode_CheckExact(value) || PyLong_CheckExact(value) || value == Py_None;
 }
 
-void append(const Ref& list, PyObject* item) {
-  if (PyList_Append(list.get(), item) != 0) throw ErrorIsSet{};
-}
-
 /// Returns a tuple that stands for a call, or None unless all arguments that the key uses are simple.
 /// `unused` is a frozenset of the positions and names of the others.
 Ref call_of(PyObject* positional, PyObject* named, PyObject* unused) {
