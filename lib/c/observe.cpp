@@ -12,28 +12,17 @@ namespace {
 
 using ListingReport = Report<geolru_listing, geolru_found>;
 
-geolru_event_kind kind_of(Event::Kind kind) {
-  switch (kind) {
-    case Event::Kind::set:
-      return GEOLRU_EVENT_SET;
-    case Event::Kind::erased:
-      return GEOLRU_EVENT_ERASED;
-    case Event::Kind::expired:
-      return GEOLRU_EVENT_EXPIRED;
-    case Event::Kind::evicted:
-      return GEOLRU_EVENT_EVICTED;
-    case Event::Kind::cleared:
-      return GEOLRU_EVENT_CLEARED;
-    case Event::Kind::overrun:
-      break;
-  }
-  return GEOLRU_EVENT_OVERRUN;
-}
+static_assert(GEOLRU_EVENT_SET == static_cast<int>(Event::Kind::set));
+static_assert(GEOLRU_EVENT_ERASED == static_cast<int>(Event::Kind::erased));
+static_assert(GEOLRU_EVENT_EXPIRED == static_cast<int>(Event::Kind::expired));
+static_assert(GEOLRU_EVENT_EVICTED == static_cast<int>(Event::Kind::evicted));
+static_assert(GEOLRU_EVENT_CLEARED == static_cast<int>(Event::Kind::cleared));
+static_assert(GEOLRU_EVENT_OVERRUN == static_cast<int>(Event::Kind::overrun));
 
 void report_event(geolru_listener listener, void* context, const Event& event) {
   geolru_value value;
   if (event.value) value = {*event.value};
-  const geolru_event view{.kind = kind_of(event.kind),
+  const geolru_event view{.kind = static_cast<geolru_event_kind>(event.kind),
                           .key = event.has_key ? event.key.c_str() : nullptr,
                           .key_size = event.key.size(),
                           .key_hash = event.key_hash,

@@ -11,31 +11,19 @@
 namespace geolru {
 namespace {
 
-bool is_alive(gossip::Liveness liveness) {
-  return liveness == gossip::Liveness::alive || liveness == gossip::Liveness::suspect;
-}
-
-MemberState to_state(gossip::Liveness liveness) {
-  switch (liveness) {
-    case gossip::Liveness::alive:
-      return MemberState::alive;
-    case gossip::Liveness::suspect:
-      return MemberState::suspect;
-    case gossip::Liveness::unreachable:
-      return MemberState::unreachable;
-    case gossip::Liveness::left:
-      break;
-  }
-  return MemberState::left;
-}
+static_assert(static_cast<int>(MemberState::alive) == static_cast<int>(gossip::Liveness::alive));
+static_assert(static_cast<int>(MemberState::suspect) == static_cast<int>(gossip::Liveness::suspect));
+static_assert(static_cast<int>(MemberState::unreachable) == static_cast<int>(gossip::Liveness::unreachable));
+static_assert(static_cast<int>(MemberState::left) == static_cast<int>(gossip::Liveness::left));
 
 Member to_member(gossip::MemberView&& view) {
+  const auto state = static_cast<MemberState>(view.liveness);
   return {.name = std::move(view.name),
           .region = std::move(view.region),
           .address = std::move(view.address),
           .self = view.self,
-          .alive = is_alive(view.liveness),
-          .suspect = view.liveness == gossip::Liveness::suspect,
+          .alive = state == MemberState::alive || state == MemberState::suspect,
+          .suspect = state == MemberState::suspect,
           .linked = view.linked,
           .round_trip = view.round_trip,
           .lag = view.lag.value_or(crdt::Ms{0}),
@@ -44,7 +32,7 @@ Member to_member(gossip::MemberView&& view) {
           .held_back = view.held_back,
           .origin = to_hexadecimal(view.origin),
           .since = std::chrono::system_clock::time_point{view.since.time_since_epoch()},
-          .state = to_state(view.liveness),
+          .state = state,
           .lag_known = view.lag.has_value()};
 }
 

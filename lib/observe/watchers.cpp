@@ -10,26 +10,15 @@
 namespace geolru {
 namespace {
 
-Event::Kind event_kind_of(crdt::Change::Kind kind) {
-  switch (kind) {
-    case crdt::Change::Kind::set:
-      return Event::Kind::set;
-    case crdt::Change::Kind::erased:
-      return Event::Kind::erased;
-    case crdt::Change::Kind::expired:
-      return Event::Kind::expired;
-    case crdt::Change::Kind::evicted:
-      return Event::Kind::evicted;
-    case crdt::Change::Kind::many:
-      return Event::Kind::overrun;
-    case crdt::Change::Kind::cleared:
-      break;
-  }
-  return Event::Kind::cleared;
-}
+static_assert(static_cast<int>(Event::Kind::set) == static_cast<int>(crdt::Change::Kind::set));
+static_assert(static_cast<int>(Event::Kind::erased) == static_cast<int>(crdt::Change::Kind::erased));
+static_assert(static_cast<int>(Event::Kind::expired) == static_cast<int>(crdt::Change::Kind::expired));
+static_assert(static_cast<int>(Event::Kind::evicted) == static_cast<int>(crdt::Change::Kind::evicted));
+static_assert(static_cast<int>(Event::Kind::cleared) == static_cast<int>(crdt::Change::Kind::cleared));
+static_assert(static_cast<int>(Event::Kind::overrun) == static_cast<int>(crdt::Change::Kind::many));
 
 Event event_of(const crdt::Change& change) {
-  Event event{.kind = event_kind_of(change.kind),
+  Event event{.kind = static_cast<Event::Kind>(change.kind),
               .key = std::string{change.key.value_or("")},
               .local = change.is_local,
               .has_key = change.key.has_value(),
