@@ -78,7 +78,9 @@ void hincrbyfloat(Call& call) {
   call.reply.bulk(text);
 }
 
-void reply_contents(Call& call, Fields& fields) {
+/// Replies with the content of each field that the command names.
+void reply_contents(Call& call) {
+  Fields fields = read_fields(call);
   std::size_t bytes = 0;
   for (const std::string_view name : call.arguments.subspan(2)) {
     const std::optional<std::string_view> content = fields.get(name);
@@ -89,15 +91,9 @@ void reply_contents(Call& call, Fields& fields) {
   }
 }
 
-void hget(Call& call) {
-  Fields fields = read_fields(call);
-  reply_contents(call, fields);
-}
-
 void hmget(Call& call) {
-  Fields fields = read_fields(call);
   call.reply.array(call.arguments.size() - 2);
-  reply_contents(call, fields);
+  reply_contents(call);
 }
 
 template <bool HasNames, bool HasContents>
@@ -163,7 +159,7 @@ void hset(Call& call) { call.reply.integer(set_fields(call)); }
 
 std::span<const Command> hash_commands() {
   static constexpr auto commands = std::to_array<Command>({
-      reading("hget", 3, hget),
+      reading("hget", 3, reply_contents),
       reading("hmget", -3, hmget),
       reading("hgetall", 2, list_fields<true, true>),
       reading("hkeys", 2, list_fields<true, false>),
