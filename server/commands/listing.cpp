@@ -1,7 +1,6 @@
 // server/commands/listing.cpp – the commands that list and count keys.
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <set>
 
 #include "server/commands/scan_options.hpp"
@@ -126,11 +125,8 @@ void scan(Call& call) {
 }  // namespace
 
 std::uint64_t parse_cursor(std::string_view text) {
-  std::uint64_t position = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, position);
-  if (error != std::errc{} || stop != end) throw CommandError{"ERR invalid cursor"};
-  return position;
+  if (const auto position = parse_digits<std::uint64_t>(text)) return *position;
+  throw CommandError{"ERR invalid cursor"};
 }
 
 ScanOptions parse_scan_options(const Call& call, std::size_t first) {

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -29,11 +28,9 @@ using Text = std::string_view;
 }
 
 unsigned read_number(Text text, unsigned least, unsigned most, Text wanted, int base = 10) {
-  unsigned number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number, base);
-  if (error != std::errc{} || stop != end || number < least || number > most) refuse_value(text, wanted);
-  return number;
+  const std::optional<unsigned> number = parse_digits<unsigned>(text, base);
+  if (!number || *number < least || *number > most) refuse_value(text, wanted);
+  return *number;
 }
 
 Port read_port(Text text) {

@@ -1,7 +1,5 @@
 #include "server/resp/words.hpp"
 
-#include <charconv>
-
 namespace geolru::server {
 namespace {
 
@@ -56,11 +54,7 @@ std::string_view trimmed(std::string_view text) {
 
 std::optional<std::int64_t> to_integer(std::string_view text) {
   if (text.empty() || (text.size() > 1 && (text[0] == '0' || text.starts_with("-0")))) return std::nullopt;
-  std::int64_t number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc{} || stop != end) return std::nullopt;
-  return number;
+  return parse_digits<std::int64_t>(text);
 }
 
 bool matches_glob(std::string_view pattern, std::string_view text) {

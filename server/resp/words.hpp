@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -30,5 +31,14 @@ namespace geolru::server {
 
 /// Returns the part of a pattern that precedes its first special character.
 [[nodiscard]] std::string_view literal_prefix(std::string_view pattern);
+
+/// Returns nullopt unless all of `text` is a number in the range of `Integer`. Allows leading zeros.
+template <typename Integer>
+[[nodiscard]] std::optional<Integer> parse_digits(std::string_view text, int base = 10) {
+  Integer number = 0;
+  const char* const end = text.data() + text.size();
+  const auto [stop, error] = std::from_chars(text.data(), end, number, base);
+  return error == std::errc{} && stop == end ? std::optional{number} : std::nullopt;
+}
 
 }  // namespace geolru::server
