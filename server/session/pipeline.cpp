@@ -28,13 +28,13 @@ class Forecaster {
     return end;
   }
 
-  [[nodiscard]] Forecast take() { return std::move(forecast_); }
+  [[nodiscard]] auto take_needs() { return std::move(needs_); }
 
  private:
   using Needs = decltype(Forecast::needs);
 
   [[nodiscard]] bool is_full() const {
-    return forecast_.needs.size() + (transaction_ ? transaction_->size() : 0) >= keys_max_;
+    return needs_.size() + (transaction_ ? transaction_->size() : 0) >= keys_max_;
   }
 
   static void add(Needs& needs, std::string key, Need need) {
@@ -52,7 +52,7 @@ class Forecaster {
       transaction_.emplace();
     } else if ((command->name == "exec" || command->name == "discard") && transaction_) {
       if (command->name == "exec")
-        for (const auto& [key, need] : *transaction_) add(forecast_.needs, key, need);
+        for (const auto& [key, need] : *transaction_) add(needs_, key, need);
       transaction_.reset();
     } else {
       note_keys(*command, arguments);
@@ -66,7 +66,7 @@ class Forecaster {
       if (is_full()) return;
       std::string key = database_prefix(database_).append(name);
       if (overwritten_.contains(key)) return;
-      if (need != Need::nothing) add(transaction_ ? *transaction_ : forecast_.needs, key, need);
+      if (need != Need::nothing) add(transaction_ ? *transaction_ : needs_, key, need);
       if (overwrites) overwritten_.insert(std::move(key));
     });
   }
@@ -75,7 +75,7 @@ class Forecaster {
   const std::size_t keys_max_;
   unsigned database_;
   Request request_;
-  Forecast forecast_;
+  Needs needs_;
   std::optional<Needs> transaction_;  // The needs since MULTI.
   std::set<std::string> overwritten_;
 };
@@ -90,9 +90,7 @@ Forecast forecast(const Pipeline& pipeline, std::size_t keys_max) {
       forecaster.examine(pipeline.queued.substr(0, examined_bytes_max)) == pipeline.queued.size();
   const std::size_t bytes =
       reaches_input ? forecaster.examine(pipeline.input.substr(0, examined_bytes_max)) : 0;
-  Forecast result = forecaster.take();
-  result.input_bytes = bytes;
-  return result;
+  return {.needs = forecaster.take_needs(), .input_bytes = bytes};
 }
 
 }  // namespace geolru::server

@@ -269,7 +269,6 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     decision_.propose({.key = std::string{*key},
                        .drafts = std::move(drafts.all()),
                        .reply = std::string{out.view().substr(size_before)},
-
                        .is_last = rest.queued.empty() && rest.input.empty()});
     if (waits_.is_waiting()) {
       out.truncate(size_before);
