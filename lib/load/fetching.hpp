@@ -2,7 +2,6 @@
 // wakeup.hpp), used by one thread at a time.
 #pragma once
 
-#include <cstddef>
 #include <list>
 #include <span>
 #include <vector>

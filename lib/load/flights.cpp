@@ -1,6 +1,5 @@
 #include "lib/load/flights.hpp"
 
-#include <algorithm>
 #include <stdexcept>
 #include <type_traits>
 #include <utility>
