@@ -108,12 +108,12 @@ RecordSizes::RecordSizes(const std::vector<crdt::Outgoing>& records) : count{rec
   origins.erase(std::unique(origins.begin(), origins.end()), origins.end());
 }
 
-std::size_t RecordSizes::message_words() const {
-  return capnp::sizeInWords<schema::Records>() + list_words<std::uint64_t>(count) +
-         list_words<std::uint8_t>(flag.entries(count)) + list_words<std::uint32_t>(ttl.entries(count)) +
-         list_words<std::uint64_t>(origins.size()) + list_words<std::uint16_t>(one_origin() ? 0 : count) +
-         list_words<std::uint16_t>(as_ofs) + list_words<std::uint64_t>(as_ofs) +
-         list_words<std::uint64_t>(count - values) + list_words<std::uint16_t>(key_size.entries(values)) +
+std::size_t RecordSizes::column_words() const {
+  return list_words<std::uint64_t>(count) + list_words<std::uint8_t>(flag.entries(count)) +
+         list_words<std::uint32_t>(ttl.entries(count)) + list_words<std::uint64_t>(origins.size()) +
+         list_words<std::uint16_t>(one_origin() ? 0 : count) + list_words<std::uint16_t>(as_ofs) +
+         list_words<std::uint64_t>(as_ofs) + list_words<std::uint64_t>(count - values) +
+         list_words<std::uint16_t>(key_size.entries(values)) +
          list_words<std::uint32_t>(value_size.entries(values)) +
          list_words<std::uint32_t>(large_size.entries(large)) + words(bytes);
 }

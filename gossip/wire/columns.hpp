@@ -66,7 +66,10 @@ class Constant {
 /// The column sizes of a batch of records, which must be known before the message is allocated.
 struct RecordSizes {
   explicit RecordSizes(const std::vector<crdt::Outgoing>& records);
-  [[nodiscard]] std::size_t message_words() const;
+  [[nodiscard]] std::size_t column_words() const;
+  [[nodiscard]] std::size_t message_words() const {
+    return capnp::sizeInWords<schema::Records>() + column_words();
+  }
   [[nodiscard]] bool one_origin() const { return origins.size() <= 1; }
 
   std::size_t count = 0;

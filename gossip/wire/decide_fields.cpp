@@ -25,13 +25,12 @@ std::vector<crdt::Incoming> single_record(schema::Records::Reader from, const De
 }  // namespace
 
 std::size_t words_beside_records(const DecideRequest& request) {
-  return capnp::sizeInWords<schema::DecideRequest>() + words(request.operation.key.size()) +
-         words(request.operation.value.size()) + words(plan_of(request.operation).attributes().size());
+  return words(request.operation.key.size()) + words(request.operation.value.size()) +
+         words(plan_of(request.operation).attributes().size());
 }
 
 std::size_t words_beside_records(const DecideAnswer& answer) {
-  return capnp::sizeInWords<schema::DecideAnswer>() + words(answer.taken ? answer.taken->size() : 0) +
-         words(answer.attributes.size());
+  return words(answer.taken ? answer.taken->size() : 0) + words(answer.attributes.size());
 }
 
 void fill_fields(const Candidacy& from, schema::Candidacy::Builder to) {

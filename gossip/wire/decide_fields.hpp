@@ -26,7 +26,7 @@ inline std::string_view bytes_up_to(std::size_t most, capnp::Data::Reader from) 
   return decoding::chars(from);
 }
 
-/// Return the number of words that `fill_fields` needs, including the message's struct.
+/// Return the number of words that `fill_fields` needs, apart from the message's struct.
 [[nodiscard]] std::size_t words_beside_records(const DecideRequest& request);
 [[nodiscard]] std::size_t words_beside_records(const DecideAnswer& answer);
 

@@ -67,23 +67,35 @@ class FrameBuilder : public capnp::MessageBuilder {
   bool is_allocated_ = false;
 };
 
-/// Returns a frame with the message that `fill` builds. `struct_words` is its size without the root struct.
-Frame build(std::size_t struct_words, auto fill) {
-  FrameBuilder builder{1 + capnp::sizeInWords<schema::Message>() + struct_words};
-  fill(builder.initRoot<schema::Message>());
+using Root = schema::Message::Builder;
+
+/// The method of Root that selects one kind of message, and returns the builder of that kind's struct.
+template <typename Builder>
+using Init = Builder (Root::*)();
+
+template <typename Builder>
+constexpr std::size_t struct_words = capnp::sizeInWords<typename Builder::Builds>();
+
+/// Returns a frame with the message that `fill` builds. `other_words` is its size without its own struct.
+template <typename Builder>
+Frame build(Init<Builder> init, std::size_t other_words, auto fill) {
+  FrameBuilder builder{1 + struct_words<Root> + struct_words<Builder> + other_words};
+  fill((builder.initRoot<schema::Message>().*init)());
   return builder.finish();
 }
 
 /// Like build(), but packs the message. `trailer` follows it unpacked, and may be written by `fill`.
-Frame build_packed(std::size_t struct_words, auto fill, std::span<const kj::byte> trailer = {}) {
-  const std::size_t words_max = 1 + capnp::sizeInWords<schema::Message>() + struct_words;
+template <typename Builder>
+Frame build_packed(Init<Builder> init, std::size_t other_words, auto fill,
+                   std::span<const kj::byte> trailer = {}) {
+  const std::size_t words_max = 1 + struct_words<Root> + struct_words<Builder> + other_words;
   std::array<capnp::word, 128> small;  // NOLINT: the used part is zeroed below
   std::vector<capnp::word> large(words_max > small.size() ? words_max : 0);
   const std::span<capnp::word> scratch{large.empty() ? small.data() : large.data(), words_max};
   std::memset(scratch.data(), 0, scratch.size_bytes());
   capnp::MallocMessageBuilder builder{{scratch.data(), scratch.size()},
                                       capnp::AllocationStrategy::FIXED_SIZE};
-  fill(builder.initRoot<schema::Message>());
+  fill((builder.initRoot<schema::Message>().*init)());
   const auto segments = builder.getSegmentsForOutput();
   GEOLRU_CHECK(segments.size() == 1);
 
@@ -116,20 +128,20 @@ Frame build_packed(std::size_t struct_words, auto fill, std::span<const kj::byte
   return frame;
 }
 
-/// Builds a message with a batch of records. `fill_root` fills the rest, and returns the place of the records.
+/// Builds a message with a batch of records. `fill_rest` fills the rest, and returns the place of the records.
 /// Packing saves about 100 bytes a message, which is not worth its time for many or large records.
-Frame build_with_records(const std::vector<crdt::Outgoing>& records, std::size_t other_words, bool may_pack,
-                         auto fill_root) {
+template <typename Builder>
+Frame build_with_records(Init<Builder> init, const std::vector<crdt::Outgoing>& records,
+                         std::size_t other_words, bool may_pack, auto fill_rest) {
   const RecordSizes sizes{records};
-  const std::size_t size = other_words + sizes.message_words();
+  const std::size_t size = other_words + sizes.column_words();
   const std::size_t head_words = size - words(sizes.bytes);
-  if (!may_pack || head_words > packed_head_words_max || sizes.bytes > packed_content_bytes_max)
-    return build(size, [&](schema::Message::Builder root) { fill(records, sizes, fill_root(root)); });
+  if (!may_pack || struct_words<Builder> + head_words > packed_head_words_max ||
+      sizes.bytes > packed_content_bytes_max)
+    return build(init, size, [&](Builder to) { fill(records, sizes, fill_rest(to)); });
   std::array<kj::byte, packed_content_bytes_max> content;  // NOLINT: written before it is read
-  return build_packed(
-      head_words,
-      [&](schema::Message::Builder root) { fill(records, sizes, fill_root(root), content.data()); },
-      std::span{content}.first(sizes.bytes));
+  const auto fill_head = [&](Builder to) { fill(records, sizes, fill_rest(to), content.data()); };
+  return build_packed(init, head_words, fill_head, std::span{content}.first(sizes.bytes));
 }
 
 capnp::Data::Reader data(const std::vector<std::byte>& from) {
@@ -167,11 +179,9 @@ void fill_range(const crdt::AuditRange& from, schema::AuditRange::Builder to) {
 }
 
 Frame encode_one(const Hello& hello) {
-  const std::size_t size = capnp::sizeInWords<schema::Hello>() + text_words(hello.cluster) +
-                           text_words(hello.region) + text_words(hello.name) + text_words(hello.address) +
-                           text_words(hello.seen_as);
-  return build_packed(size, [&](schema::Message::Builder root) {
-    auto to = root.initHello();
+  const std::size_t size = text_words(hello.cluster) + text_words(hello.region) + text_words(hello.name) +
+                           text_words(hello.address) + text_words(hello.seen_as);
+  return build_packed(&Root::initHello, size, [&](auto to) {
     to.setVersion(hello.version);
     to.setCluster(text(hello.cluster));
     to.setMaxTtlMs(to_u32(hello.max_ttl));
@@ -197,22 +207,19 @@ Frame encode_one(const Hello& hello) {
 
 Frame encode_one(const Goodbye& goodbye) {
   const std::string reason = goodbye.reason.substr(0, reason_bytes_max);
-  const std::size_t size = capnp::sizeInWords<schema::Goodbye>() + text_words(reason);
-  return build_packed(size, [&](schema::Message::Builder root) {
-    auto to = root.initGoodbye();
+  return build_packed(&Root::initGoodbye, text_words(reason), [&](auto to) {
     to.setReason(text(reason));
     to.setLeaving(goodbye.leaving);
   });
 }
 
 Frame encode_one(const Members& members) {
-  std::size_t size = capnp::sizeInWords<schema::Members>() + 1;  // A list of structs starts with a tag word.
+  std::size_t size = 1;  // A list of structs starts with a tag word.
   for (const Member& member : members.members) {
     size += capnp::sizeInWords<schema::Member>() + text_words(member.region) + text_words(member.name) +
             text_words(member.address);
   }
-  return build_packed(size, [&](schema::Message::Builder root) {
-    auto to_all = root.initMembers();
+  return build_packed(&Root::initMembers, size, [&](auto to_all) {
     to_all.setAreNews(members.are_news);
     auto list = to_all.initMembers(static_cast<unsigned>(members.members.size()));
     for (unsigned i = 0; i < list.size(); ++i) {
@@ -235,27 +242,23 @@ Frame encode_one(const Members& members) {
 }
 
 void fill_testimony(schema::Testimony::Builder to, const Testimony& from) {
-  const auto fill = [](capnp::List<std::uint64_t>::Builder list, const std::vector<Origin>& origins) {
-    for (unsigned i = 0; i < list.size(); ++i) list.set(i, to_wire(origins[i]));
-  };
   to.setUnconfirmed(from.is_unconfirmed);
   to.setRevision(from.revision);
   to.setWitnessedMs(wall_ms(WallMs{from.witnessed}));
-  if (!from.awaited.empty()) fill(to.initAwaited(static_cast<unsigned>(from.awaited.size())), from.awaited);
+  if (!from.awaited.empty())
+    fill_numbers(to.initAwaited(static_cast<unsigned>(from.awaited.size())), from.awaited);
   if (!from.included.empty())
-    fill(to.initIncluded(static_cast<unsigned>(from.included.size())), from.included);
+    fill_numbers(to.initIncluded(static_cast<unsigned>(from.included.size())), from.included);
 }
 
 Frame encode_one(const Digest& digest) {
   const auto known = pack(digest.known);
   const auto watermarks = pack(digest.watermarks);
   const auto gc_horizons = pack(digest.gc_horizons);
-  const std::size_t size = capnp::sizeInWords<schema::Digest>() + words(known.size()) +
-                           words(watermarks.size()) + words(gc_horizons.size()) +
+  const std::size_t size = words(known.size()) + words(watermarks.size()) + words(gc_horizons.size()) +
                            words(digest.resume_token.size()) + capnp::sizeInWords<schema::Testimony>() +
                            digest.testimony.awaited.size() + digest.testimony.included.size();
-  return build_packed(size, [&](schema::Message::Builder root) {
-    auto to = root.initDigest();
+  return build_packed(&Root::initDigest, size, [&](auto to) {
     to.setRequest(static_cast<schema::Request>(digest.request));
     to.setRole(static_cast<schema::Role>(digest.role));
     to.setQuarantined(digest.quarantined);
@@ -276,10 +279,8 @@ Frame encode_one(const Heartbeat& heartbeat) {
   const auto watermarks = pack(heartbeat.watermarks);
   const auto gc_horizons = pack(heartbeat.gc_horizons);
   const auto acknowledged = pack(heartbeat.acknowledged);
-  const std::size_t size = capnp::sizeInWords<schema::Heartbeat>() + words(watermarks.size()) +
-                           words(gc_horizons.size()) + words(acknowledged.size());
-  return build_packed(size, [&](schema::Message::Builder root) {
-    auto to = root.initHeartbeat();
+  const std::size_t size = words(watermarks.size()) + words(gc_horizons.size()) + words(acknowledged.size());
+  return build_packed(&Root::initHeartbeat, size, [&](auto to) {
     to.setStream(heartbeat.stream);
     to.setComplete(heartbeat.complete);
     to.setResync(heartbeat.resync);
@@ -299,9 +300,7 @@ Frame encode_one(const Heartbeat& heartbeat) {
 }
 
 Frame encode_one(const Refused& refused) {
-  const std::size_t size = capnp::sizeInWords<schema::Refused>() + capnp::sizeInWords<schema::OriginStamp>();
-  return build_packed(size, [&](schema::Message::Builder root) {
-    auto to = root.initRefused();
+  return build_packed(&Root::initRefused, capnp::sizeInWords<schema::OriginStamp>(), [&](auto to) {
     to.setStream(refused.stream);
     fill_stamp(refused.stamp, to.initStamp());
     to.setWaitMs(refused.wait_ms);
@@ -309,46 +308,37 @@ Frame encode_one(const Refused& refused) {
 }
 
 Frame encode_one(const Receipt& receipt) {
-  return build_packed(capnp::sizeInWords<schema::Receipt>(),
-                      [&](schema::Message::Builder root) { root.initReceipt().setBytes(receipt.bytes); });
+  return build_packed(&Root::initReceipt, 0, [&](auto to) { to.setBytes(receipt.bytes); });
 }
 
 Frame encode_one(const WatermarkRequest& request) {
-  return build_packed(capnp::sizeInWords<schema::OriginStamp>(), [&](schema::Message::Builder root) {
-    fill_stamp(request.write, root.initWatermarkRequest());
-  });
+  return build_packed(&Root::initWatermarkRequest, 0, [&](auto to) { fill_stamp(request.write, to); });
 }
 
 Frame encode_one(const Acknowledgements& message) {
   const auto by_peer = pack(message.by_peer);
-  const std::size_t size = capnp::sizeInWords<schema::Acknowledgements>() + words(by_peer.size());
-  return build_packed(size, [&](schema::Message::Builder root) {
-    auto to = root.initAcknowledgements();
+  return build_packed(&Root::initAcknowledgements, words(by_peer.size()), [&](auto to) {
     to.setAwaited(message.awaited.raw);
     if (!by_peer.empty()) to.setByPeer(data(by_peer));
   });
 }
 
 Frame encode_one(const Records& records, bool may_pack = false) {
-  return build_with_records(records.records, words(records.resume_token.size()), may_pack,
-                            [&](schema::Message::Builder root) {
-                              auto to = root.initRecords();
-                              to.setStream(records.stream);
-                              to.setResync(records.resync);
-                              to.setLate(records.late);
-                              to.setEarly(records.early);
-                              to.setWantsReceipt(records.wants_receipt);
-                              if (!records.resume_token.empty())
-                                to.setResumeToken(data(records.resume_token));
-                              return to;
-                            });
+  const std::size_t size = words(records.resume_token.size());
+  return build_with_records(&Root::initRecords, records.records, size, may_pack, [&](auto to) {
+    to.setStream(records.stream);
+    to.setResync(records.resync);
+    to.setLate(records.late);
+    to.setEarly(records.early);
+    to.setWantsReceipt(records.wants_receipt);
+    if (!records.resume_token.empty()) to.setResumeToken(data(records.resume_token));
+    return to;
+  });
 }
 
 Frame encode_one(const Fetch& fetch) {
   const auto count = static_cast<unsigned>(fetch.wanted.size());
-  const std::size_t size = capnp::sizeInWords<schema::Fetch>() + 3 * list_words<std::uint64_t>(count);
-  return build_packed(size, [&](schema::Message::Builder root) {
-    auto to = root.initFetch();
+  return build_packed(&Root::initFetch, 3 * list_words<std::uint64_t>(count), [&](auto to) {
     to.setWhole(fetch.whole);
     to.setOrNewer(fetch.or_newer);
     fill_numbers(to.initHashes(count), fetch.wanted, &KeyVersion::hash);
@@ -359,19 +349,16 @@ Frame encode_one(const Fetch& fetch) {
 
 Frame encode_one(const ReadReport& reads) {
   const auto count = static_cast<unsigned>(reads.hashes.size());
-  const std::size_t size = capnp::sizeInWords<schema::ReadReport>() + list_words<std::uint64_t>(count);
-  return build_packed(size, [&](schema::Message::Builder root) {
-    fill_numbers(root.initReadReport().initHashes(count), reads.hashes, std::identity{});
-  });
+  return build_packed(&Root::initReadReport, list_words<std::uint64_t>(count),
+                      [&](auto to) { fill_numbers(to.initHashes(count), reads.hashes); });
 }
 
 Frame encode_one(const Fetched& fetched, bool may_pack = false) {
-  const std::size_t size =
-      capnp::sizeInWords<schema::Fetched>() + list_words<std::uint64_t>(fetched.missing.size());
-  return build_with_records(fetched.records, size, may_pack, [&](schema::Message::Builder root) {
-    auto to = root.initFetched();
+  const auto count = static_cast<unsigned>(fetched.missing.size());
+  const std::size_t size = capnp::sizeInWords<schema::Records>() + list_words<std::uint64_t>(count);
+  return build_with_records(&Root::initFetched, fetched.records, size, may_pack, [&](auto to) {
     to.setWhole(fetched.whole);
-    fill_numbers(to.initMissing(static_cast<unsigned>(fetched.missing.size())), fetched.missing);
+    fill_numbers(to.initMissing(count), fetched.missing);
     return to.initRecords();
   });
 }
@@ -383,8 +370,7 @@ void fill_wanted(const KeyVersion& from, auto to) {
 }
 
 Frame encode_one(const ChunkRequest& request) {
-  return build_packed(capnp::sizeInWords<schema::ChunkRequest>(), [&](schema::Message::Builder root) {
-    auto to = root.initChunkRequest();
+  return build_packed(&Root::initChunkRequest, 0, [&](auto to) {
     fill_wanted(request.wanted, to);
     to.setOffset(request.offset);
     to.setBegins(request.begins);
@@ -396,9 +382,7 @@ Frame encode_one(const Chunk& chunk) {
   if (chunk.block) bytes = chunk.block->content().substr(chunk.offset, limits::chunk_bytes_max);
   const bool is_last = chunk.block && chunk.offset + bytes.size() == chunk.block->content().size();
   const std::string_view attributes = is_last ? chunk.block->attributes().bytes() : std::string_view{};
-  const std::size_t size = capnp::sizeInWords<schema::Chunk>() + words(bytes.size() + attributes.size());
-  return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initChunk();
+  return build(&Root::initChunk, words(bytes.size() + attributes.size()), [&](auto to) {
     fill_wanted(chunk.wanted, to);
     to.setOffset(chunk.offset);
     if (!chunk.block) return;
@@ -413,10 +397,9 @@ Frame encode_one(const Chunk& chunk) {
 
 Frame encode_one(const Audit& audit) {
   const auto count = static_cast<unsigned>(audit.parts.size());
-  const std::size_t size = capnp::sizeInWords<schema::Audit>() + capnp::sizeInWords<schema::AuditRange>() +
-                           list_words<std::uint16_t>(count) + 2 * list_words<std::uint64_t>(count);
-  return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initAudit();
+  const std::size_t size = capnp::sizeInWords<schema::AuditRange>() + list_words<std::uint16_t>(count) +
+                           2 * list_words<std::uint64_t>(count);
+  return build(&Root::initAudit, size, [&](auto to) {
     fill_range(audit.range, to.initRange());
     to.setKey(audit.key);
     to.setAgain(audit.again);
@@ -428,10 +411,9 @@ Frame encode_one(const Audit& audit) {
 
 Frame encode_one(const Versions& versions) {
   const RecordSizes sizes{versions.records};
-  const std::size_t size = capnp::sizeInWords<schema::Versions>() + capnp::sizeInWords<schema::AuditRange>() +
+  const std::size_t size = capnp::sizeInWords<schema::AuditRange>() +
                            list_words<std::uint16_t>(versions.parts.size()) + sizes.message_words();
-  return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initVersions();
+  return build(&Root::initVersions, size, [&](auto to) {
     fill_range(versions.range, to.initRange());
     fill_numbers(to.initParts(static_cast<unsigned>(versions.parts.size())), versions.parts);
     to.setAnswer(versions.answer);
@@ -442,24 +424,19 @@ Frame encode_one(const Versions& versions) {
 Frame encode_one(const Handover& handover) {
   const RecordSizes sizes{handover.records};
   const auto count = static_cast<unsigned>(handover.marks.size());
-  const std::size_t size =
-      capnp::sizeInWords<schema::Handover>() + words((count + 7) / 8) + sizes.message_words();
-  return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initHandover();
+  const std::size_t size = words((count + 7) / 8) + sizes.message_words();
+  return build(&Root::initHandover, size, [&](auto to) {
     to.setKind(static_cast<schema::HandoverKind>(handover.kind));
     to.setBand(handover.band);
     to.setHeldOwners(handover.held.owners);
     to.setHeldUpTo(handover.held.up_to.raw);
-    auto marks = to.initMarks(count);
-    for (unsigned i = 0; i < count; ++i) marks.set(i, handover.marks[i]);
+    fill_numbers(to.initMarks(count), handover.marks);
     fill(handover.records, sizes, to.initRecords());
   });
 }
 
 Frame encode_one(const ListKeys& request) {
-  const std::size_t size = capnp::sizeInWords<schema::ListKeys>() + words(request.prefix.size());
-  return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initListKeys();
+  return build(&Root::initListKeys, words(request.prefix.size()), [&](auto to) {
     to.setId(request.id);
     to.setPosition(request.position);
     to.setCount(request.count);
@@ -468,11 +445,10 @@ Frame encode_one(const ListKeys& request) {
 }
 
 Frame encode_one(const KeyList& page) {
-  std::size_t size = capnp::sizeInWords<schema::KeyList>() + 1;  // A list of structs starts with a tag word.
+  std::size_t size = 1;  // A list of structs starts with a tag word.
   for (const crdt::Listed& each : page.entries)
     size += capnp::sizeInWords<schema::ListedKey>() + words(each.key.size());
-  return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initKeyList();
+  return build(&Root::initKeyList, size, [&](auto to) {
     to.setId(page.id);
     to.setNext(page.next);
     auto list = to.initEntries(static_cast<unsigned>(page.entries.size()));
@@ -487,26 +463,20 @@ Frame encode_one(const KeyList& page) {
 }
 
 Frame encode_one(const CatchUpNotice& notice) {
-  return build_packed(capnp::sizeInWords<schema::CatchUpNotice>(), [&](schema::Message::Builder root) {
-    root.initCatchUpNotice().setIsComplete(notice.is_complete);
-  });
+  return build_packed(&Root::initCatchUpNotice, 0, [&](auto to) { to.setIsComplete(notice.is_complete); });
 }
 
 Frame encode_one(const Candidacy& candidacy) {
-  return build_packed(capnp::sizeInWords<schema::Candidacy>(),
-                      [&](schema::Message::Builder root) { fill_fields(candidacy, root.initCandidacy()); });
+  return build_packed(&Root::initCandidacy, 0, [&](auto to) { fill_fields(candidacy, to); });
 }
 
 Frame encode_one(const Confirmation& confirmation) {
-  return build_packed(capnp::sizeInWords<schema::Confirmation>(), [&](schema::Message::Builder root) {
-    fill_fields(confirmation, root.initConfirmation());
-  });
+  return build_packed(&Root::initConfirmation, 0, [&](auto to) { fill_fields(confirmation, to); });
 }
 
 Frame encode_one(const DecideRequest& request) {
   const RecordSizes sizes{request.records};
-  return build(words_beside_records(request) + sizes.message_words(), [&](schema::Message::Builder root) {
-    auto to = root.initDecideRequest();
+  return build(&Root::initDecideRequest, words_beside_records(request) + sizes.message_words(), [&](auto to) {
     fill_fields(request, to);
     fill(request.records, sizes, to.initRecords());
   });
@@ -514,28 +484,23 @@ Frame encode_one(const DecideRequest& request) {
 
 Frame encode_one(const DecideAnswer& answer) {
   const RecordSizes sizes{answer.records};
-  return build(words_beside_records(answer) + sizes.message_words(), [&](schema::Message::Builder root) {
-    auto to = root.initDecideAnswer();
+  return build(&Root::initDecideAnswer, words_beside_records(answer) + sizes.message_words(), [&](auto to) {
     fill_fields(answer, to);
     fill(answer.records, sizes, to.initRecords());
   });
 }
 
 Frame encode_one(const FollowerCall& call) {
-  return build(words_of(call),
-               [&](schema::Message::Builder root) { fill_fields(call, root.initFollowerCall()); });
+  return build(&Root::initFollowerCall, words_of(call), [&](auto to) { fill_fields(call, to); });
 }
 
 Frame encode_one(const FollowerUpdate& update) {
-  return build(words_of(update),
-               [&](schema::Message::Builder root) { fill_fields(update, root.initFollowerUpdate()); });
+  return build(&Root::initFollowerUpdate, words_of(update), [&](auto to) { fill_fields(update, to); });
 }
 
 Frame encode_one(const Repetition& part) {
   const RecordSizes sizes{part.records};
-  const std::size_t size = capnp::sizeInWords<schema::Repetition>() + sizes.message_words();
-  return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initRepetition();
+  return build(&Root::initRepetition, sizes.message_words(), [&](auto to) {
     to.setId(static_cast<std::uint64_t>(part.id));
     to.setDeadline(part.deadline.raw);
     to.setSentTo(static_cast<std::uint64_t>(part.sent_to));
@@ -547,9 +512,7 @@ Frame encode_one(const Claim& claim) {
   const RecordSizes sizes{claim.records};
   const std::string_view loaded = claim.result.value ? claim.result.value->value() : std::string_view{};
   GEOLRU_CHECK(loaded.size() <= limits::whole_value_bytes_max);
-  const std::size_t size = capnp::sizeInWords<schema::Claim>() + sizes.message_words() + words(loaded.size());
-  return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initClaim();
+  return build(&Root::initClaim, sizes.message_words() + words(loaded.size()), [&](auto to) {
     to.setHash(static_cast<std::uint64_t>(claim.hash));
     to.setKind(static_cast<schema::ClaimKind>(claim.kind));
     to.setAsOf(claim.above.as_of.raw);

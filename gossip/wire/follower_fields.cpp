@@ -126,7 +126,7 @@ Errand read_errand(schema::FollowerCall::Reader from, std::vector<crdt::KeyHash>
 }  // namespace
 
 std::size_t words_of(const FollowerCall& call) {
-  return capnp::sizeInWords<schema::FollowerCall>() +
+  return capnp::sizeInWords<schema::DecideRequest>() +
          words_beside_records(DecideRequest{.operation = call.operation}) + hashes_of(call).size();
 }
 
@@ -170,7 +170,7 @@ FollowerCall read_fields(schema::FollowerCall::Reader from, const DecodeRules& r
 
 std::size_t words_of(const FollowerUpdate& update) {
   const crdt::Incoming record = update.record.value_or(crdt::Incoming{});
-  return capnp::sizeInWords<schema::FollowerUpdate>() + words(pack(update.watermarks).size()) + 1 +
+  return words(pack(update.watermarks).size()) + 1 +
          (update.notices.size() + (update.record ? 1 : 0)) *
              capnp::sizeInWords<schema::FollowerUpdate::Stub>() +
          words(record.key.size()) + words(record.value.size()) + words(record.attributes.size());
