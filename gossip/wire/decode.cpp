@@ -56,12 +56,6 @@ WallMs wall(std::uint64_t from) {
 
 Stamp stamp(schema::OriginStamp::Reader from) { return {Hlc{from.getHlc()}, origin(from.getOrigin())}; }
 
-Stamps stamps(capnp::Data::Reader from) {
-  auto to = unpack_stamps(bytes(from));
-  require(to.has_value(), "stamps that make no sense");
-  return *std::move(to);
-}
-
 Hello decode_one(schema::Hello::Reader from) {
   Hello to;
   to.version = from.getVersion();
@@ -195,19 +189,11 @@ Fetch decode_one(schema::Fetch::Reader from) {
 }
 
 ReadReport decode_one(schema::ReadReport::Reader from) {
-  const auto hashes = from.getHashes();
-  require(hashes.size() <= limits::records_per_frame_max, "too many reads");
-  ReadReport to;
-  for (const std::uint64_t hash : hashes) to.hashes.push_back(crdt::KeyHash{hash});
-  return to;
+  return {key_hashes(from.getHashes(), "too many reads")};
 }
 
 ReceivedFetched decode_one(schema::Fetched::Reader from, Reading& reading) {
-  const auto missing = from.getMissing();
-  require(missing.size() <= limits::records_per_frame_max, "too many answers");
-  ReceivedFetched to{.whole = from.getWhole()};
-  to.missing.reserve(missing.size());
-  for (const std::uint64_t hash : missing) to.missing.push_back(crdt::KeyHash{hash});
+  ReceivedFetched to{.missing = key_hashes(from.getMissing(), "too many answers"), .whole = from.getWhole()};
   to.records = decode_records(reading.inspect(from.getRecords()), reading.rules, reading.trailer).records;
   for (const crdt::Incoming& record : to.records)
     require(record.has_value || record.large_bytes != 0 || to.whole, "a value that is none");

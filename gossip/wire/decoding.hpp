@@ -10,6 +10,7 @@
 
 #include "gossip/wire/bounds.hpp"
 #include "gossip/wire/codec.hpp"
+#include "gossip/wire/rows.hpp"
 
 namespace geolru::gossip::decoding {
 
@@ -31,6 +32,20 @@ inline std::span<const std::byte> bytes(kj::ArrayPtr<const kj::byte> from) {
 }
 
 inline std::string_view chars(capnp::Data::Reader from) { return {from.asChars().begin(), from.size()}; }
+
+inline Stamps stamps(capnp::Data::Reader from) {
+  auto to = unpack_stamps(bytes(from));
+  require(to.has_value(), "stamps that make no sense");
+  return *std::move(to);
+}
+
+inline std::vector<crdt::KeyHash> key_hashes(capnp::List<std::uint64_t>::Reader from, const char* too_many) {
+  require(from.size() <= limits::records_per_frame_max, too_many);
+  std::vector<crdt::KeyHash> to;
+  to.reserve(from.size());
+  for (const std::uint64_t hash : from) to.push_back(crdt::KeyHash{hash});
+  return to;
+}
 
 inline ResumeToken resume_token(capnp::Data::Reader from) {
   require(from.size() <= limits::resume_token_bytes_max, "a mark too long");

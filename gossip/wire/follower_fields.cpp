@@ -159,10 +159,7 @@ FollowerCall read_fields(schema::FollowerCall::Reader from, const DecodeRules& r
                         .confirms = request.confirms};
   FollowerCall to{request.id, request.operation, terms, {}, Hlc{from.getTime()}};
   to.operation.value = bytes_up_to(limits::value_bytes_max, from.getValue());
-  const auto listed = from.getHashes();
-  require(listed.size() <= limits::records_per_frame_max, "a wrong number of keys");
-  std::vector<crdt::KeyHash> hashes;
-  for (const std::uint64_t hash : listed) hashes.push_back(crdt::KeyHash{hash});
+  std::vector<crdt::KeyHash> hashes = decoding::key_hashes(from.getHashes(), "a wrong number of keys");
   if (!hashes.empty()) to.hash = hashes.front();
   to.errand = read_errand(from, std::move(hashes), terms.timeout);
   return to;
@@ -205,12 +202,11 @@ void fill_fields(const FollowerUpdate& from, schema::FollowerUpdate::Builder to)
 }
 
 FollowerUpdate read_fields(schema::FollowerUpdate::Reader from, const DecodeRules& rules) {
-  std::optional<Stamps> watermarks = unpack_stamps(decoding::bytes(from.getWatermarks()));
-  decoding::require(watermarks.has_value(), "stamps that make no sense");
+  Stamps watermarks = decoding::stamps(from.getWatermarks());
   decoding::require(from.getWallMs() >> 48 == 0, "a time out of bounds");
   FollowerUpdate to{.now = Hlc{from.getNow()},
                     .released = Hlc{from.getReleased()},
-                    .watermarks = *std::move(watermarks),
+                    .watermarks = std::move(watermarks),
                     .epoch = from.getEpoch(),
                     .drops_all = from.getDropsAll(),
                     .wants_reads = from.getWantsReads(),
