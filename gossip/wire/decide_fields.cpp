@@ -33,19 +33,6 @@ std::size_t words_beside_records(const DecideAnswer& answer) {
   return words(answer.taken ? answer.taken->size() : 0) + words(answer.attributes.size());
 }
 
-void fill_fields(const Candidacy& from, schema::Candidacy::Builder to) {
-  to.setRank(static_cast<std::uint8_t>(from.rank));
-  to.setTerm(from.term);
-  to.setYieldsTo(from.yields_to);
-  to.setAfter(from.after.raw);
-  to.setIsJoining(from.is_joining);
-}
-
-Candidacy read_fields(schema::Candidacy::Reader from) {
-  return {enumerator_up_to(Rank::full, from.getRank()), from.getTerm(), from.getYieldsTo(),
-          Hlc{from.getAfter()}, from.getIsJoining()};
-}
-
 void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   const crdt::Operation& operation = from.operation;
   const crdt::EntryPlan plan = plan_of(operation);
@@ -126,17 +113,6 @@ ReceivedDecideAnswer read_fields(schema::DecideAnswer::Reader from, const Decode
   decoding::require(crdt::are_valid_attributes(to.attributes, limits::value_bytes_max), "invalid attributes");
   if (from.hasTaken()) to.taken = bytes_up_to(limits::whole_value_bytes_max, from.getTaken());
   return to;
-}
-
-void fill_fields(const Confirmation& from, schema::Confirmation::Builder to) {
-  to.setId(static_cast<std::uint64_t>(from.id));
-  to.setKind(static_cast<std::uint8_t>(from.kind));
-  to.setWrite(from.write.raw);
-}
-
-Confirmation read_fields(schema::Confirmation::Reader from) {
-  return {CallId{from.getId()}, enumerator_up_to(Confirmation::Kind::skipped, from.getKind()),
-          Hlc{from.getWrite()}};
 }
 
 }  // namespace geolru::gossip

@@ -1,5 +1,5 @@
-// gossip/wire/decide_fields.hpp – encodes and decodes the fields of the messages of decide_messages.hpp and
-// follower_messages.hpp.
+// gossip/wire/decide_fields.hpp – encodes and decodes the fields of DecideRequest, DecideAnswer and the
+// messages of follower_messages.hpp.
 // Internal to gossip/wire/. Pure functions.
 #pragma once
 
@@ -31,16 +31,12 @@ inline std::string_view bytes_up_to(std::size_t most, capnp::Data::Reader from) 
 [[nodiscard]] std::size_t words_beside_records(const DecideAnswer& answer);
 
 /// Fill in everything except the records.
-void fill_fields(const Candidacy& from, schema::Candidacy::Builder to);
 void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to);
 void fill_fields(const DecideAnswer& from, schema::DecideAnswer::Builder to);
-void fill_fields(const Confirmation& from, schema::Confirmation::Builder to);
 
 /// Throw decoding::Malformed.
-[[nodiscard]] Candidacy read_fields(schema::Candidacy::Reader from);
 [[nodiscard]] ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const DecodeRules& rules);
 [[nodiscard]] ReceivedDecideAnswer read_fields(schema::DecideAnswer::Reader from, const DecodeRules& rules);
-[[nodiscard]] Confirmation read_fields(schema::Confirmation::Reader from);
 
 [[nodiscard]] std::size_t words_of(const FollowerCall& call);
 void fill_fields(const FollowerCall& from, schema::FollowerCall::Builder to);

@@ -344,6 +344,16 @@ ReceivedHandover decode_one(schema::Handover::Reader from, Reading& reading) {
   return to;
 }
 
+Candidacy decode_one(schema::Candidacy::Reader from) {
+  return {enumerator_up_to(Rank::full, from.getRank()), from.getTerm(), from.getYieldsTo(),
+          Hlc{from.getAfter()}, from.getIsJoining()};
+}
+
+Confirmation decode_one(schema::Confirmation::Reader from) {
+  return {CallId{from.getId()}, enumerator_up_to(Confirmation::Kind::skipped, from.getKind()),
+          Hlc{from.getWrite()}};
+}
+
 Received decode_root(schema::Message::Reader root, Reading& reading) {
   switch (reading.inspect(root).which()) {
     case schema::Message::HELLO:
@@ -377,13 +387,13 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
     case schema::Message::CATCH_UP_NOTICE:
       return CatchUpNotice{reading.inspect(root.getCatchUpNotice()).getIsComplete()};
     case schema::Message::CANDIDACY:
-      return read_fields(reading.inspect(root.getCandidacy()));
+      return decode_one(reading.inspect(root.getCandidacy()));
     case schema::Message::DECIDE_REQUEST:
       return read_fields(reading.inspect(root.getDecideRequest()), reading.rules);
     case schema::Message::DECIDE_ANSWER:
       return read_fields(reading.inspect(root.getDecideAnswer()), reading.rules);
     case schema::Message::CONFIRMATION:
-      return read_fields(reading.inspect(root.getConfirmation()));
+      return decode_one(reading.inspect(root.getConfirmation()));
     case schema::Message::LIST_KEYS:
       return decode_one(reading.inspect(root.getListKeys()));
     case schema::Message::KEY_LIST:

@@ -467,11 +467,21 @@ Frame encode_one(const CatchUpNotice& notice) {
 }
 
 Frame encode_one(const Candidacy& candidacy) {
-  return build_packed(&Root::initCandidacy, 0, [&](auto to) { fill_fields(candidacy, to); });
+  return build_packed(&Root::initCandidacy, 0, [&](auto to) {
+    to.setRank(static_cast<std::uint8_t>(candidacy.rank));
+    to.setTerm(candidacy.term);
+    to.setYieldsTo(candidacy.yields_to);
+    to.setAfter(candidacy.after.raw);
+    to.setIsJoining(candidacy.is_joining);
+  });
 }
 
 Frame encode_one(const Confirmation& confirmation) {
-  return build_packed(&Root::initConfirmation, 0, [&](auto to) { fill_fields(confirmation, to); });
+  return build_packed(&Root::initConfirmation, 0, [&](auto to) {
+    to.setId(static_cast<std::uint64_t>(confirmation.id));
+    to.setKind(static_cast<std::uint8_t>(confirmation.kind));
+    to.setWrite(confirmation.write.raw);
+  });
 }
 
 Frame encode_one(const DecideRequest& request) {
