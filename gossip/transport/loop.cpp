@@ -68,13 +68,29 @@ void Loop::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) n
   if (state_->driver) state_->driver->end_claim(hash, id, result);
 }
 
-std::optional<Decision> Loop::decide(const CallRequest& request) { return state_->driver->decide(request); }
-
-std::optional<Decision> Loop::delegate(const CallRequest& request, const Errand& errand) {
-  return state_->driver->delegate(request, errand);
+std::optional<Decision> Loop::decide(const CallRequest& request) {
+  std::optional<Decision> decision = Decision{.id = request.id};
+  const auto call = [&](Engine& engine, Now now) { decision = engine.decide(now, request); };
+  state_->driver->with_open_engine(std::cref(call), !request.terms.is_followed);
+  return decision;
 }
 
-std::optional<bool> Loop::wait(CallId id, const Wait& wait) { return state_->driver->wait(id, wait); }
+std::optional<Decision> Loop::delegate(const CallRequest& request, const Errand& errand) {
+  std::optional<Decision> decision = Decision{.id = request.id};
+  const auto call = [&](Engine& engine, Now now) {
+    engine.delegate(now, request, errand);
+    decision.reset();
+  };
+  state_->driver->with_open_engine(std::cref(call), !request.terms.is_followed);
+  return decision;
+}
+
+std::optional<bool> Loop::wait(CallId id, const Wait& wait) {
+  std::optional<bool> result = false;
+  const auto call = [&](Engine& engine, Now now) { result = engine.wait(now, id, wait); };
+  state_->driver->with_open_engine(std::cref(call));
+  return result;
+}
 
 void Loop::on_answer(std::function<void(const Output&)> notice) {
   if (state_->driver) state_->driver->on_answer(std::move(notice));

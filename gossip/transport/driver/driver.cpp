@@ -125,30 +125,6 @@ void Driver::with_open_engine(const std::function<void(Engine&, Now)>& call, boo
   with_engine(std::cref(call_if_open), may_wake);
 }
 
-std::optional<Decision> Driver::decide(const CallRequest& request) {
-  std::optional<Decision> decision = Decision{.id = request.id};
-  const auto call = [&](Engine& engine, Now now) { decision = engine.decide(now, request); };
-  with_open_engine(std::cref(call), !request.terms.is_followed);
-  return decision;
-}
-
-std::optional<Decision> Driver::delegate(const CallRequest& request, const Errand& errand) {
-  std::optional<Decision> decision = Decision{.id = request.id};
-  const auto call = [&](Engine& engine, Now now) {
-    engine.delegate(now, request, errand);
-    decision.reset();
-  };
-  with_open_engine(std::cref(call), !request.terms.is_followed);
-  return decision;
-}
-
-std::optional<bool> Driver::wait(CallId id, const Wait& wait) {
-  std::optional<bool> result = false;
-  const auto call = [&](Engine& engine, Now now) { result = engine.wait(now, id, wait); };
-  with_open_engine(std::cref(call));
-  return result;
-}
-
 void Driver::leave(Ms flush_for) {
   {
     const crdt::Lock lock{engine_mutex_};

@@ -44,6 +44,7 @@ class Driver final : private ConnectionOwner {
   // The remaining public methods are thread-safe. See loop.hpp for their documentation.
   void wake() { waker_->note_writes(); }
   void with_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
+  void with_open_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
   void on_progress(std::function<void()> notice) { progress_notice_.set(std::move(notice)); }
   [[nodiscard]] bool is_joining() const { return is_joining_.load(std::memory_order_acquire); }
   [[nodiscard]] bool is_alone() const {
@@ -52,9 +53,6 @@ class Driver final : private ConnectionOwner {
   std::size_t fetch(std::span<const FetchRequest> requests);
   void on_answer(std::function<void(const Output&)> notice) { answer_notice_.set(std::move(notice)); }
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
-  [[nodiscard]] std::optional<Decision> decide(const CallRequest& request);
-  [[nodiscard]] std::optional<Decision> delegate(const CallRequest& request, const Errand& errand);
-  [[nodiscard]] std::optional<bool> wait(CallId id, const Wait& wait);
   void leave(Ms flush_for);
   [[nodiscard]] LogThread& log() { return log_thread_; }
   [[nodiscard]] TlsStats tls_stats() const;
@@ -100,8 +98,6 @@ class Driver final : private ConnectionOwner {
       failed_ = true;
     }
   }
-
-  void with_open_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
 
   // The engine's outputs, in driver_outputs.cpp.
   void perform_outputs();
