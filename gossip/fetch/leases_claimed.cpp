@@ -207,11 +207,7 @@ void Leases::take_value(Now now, Link& link, const ReceivedClaim& offer) {
 bool Leases::merge_offer(Now now, Link& link, const crdt::Incoming& record, bool is_passed_on) {
   // With `is_passed_on`, the owner relays a loaded value even if it knows of a later write. This node may
   // have seen that write and forgotten it, so it stores only a value newer than all forgotten writes.
-  if (store_.wanted(record.meta.hash, now.wall) == record.meta.version()) {
-    static_cast<void>(replica_.revive(now, link, record, {.is_missed = true, .is_late = is_passed_on}));
-  } else {
-    static_cast<void>(replica_.take_news(now, link, record, is_passed_on));
-  }
+  replica_.take_handed(now, link, record, is_passed_on);
   const auto held = store_.peek(record.meta.hash);
   return held && held->meta.version() >= record.meta.version() && store_.serves(*held, now.wall) &&
          held->block->fresh_until() > store_.clock().now(now.wall);

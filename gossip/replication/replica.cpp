@@ -134,10 +134,10 @@ bool Replica::revive(Now now, const Link& link, const crdt::Incoming& record, Re
   return applied == crdt::Applied::stored;
 }
 
-bool Replica::take_handed(Now now, const Link& link, const crdt::Incoming& record) {
+bool Replica::take_handed(Now now, const Link& link, const crdt::Incoming& record, bool is_late) {
   return store_.wanted(record.meta.hash, now.wall) == record.meta.version()
-             ? revive(now, link, record, {.is_missed = true})
-             : take_news(now, link, record);
+             ? revive(now, link, record, {.is_missed = true, .is_late = is_late})
+             : take_news(now, link, record, is_late);
 }
 
 void Replica::advance_own_to(Now now, Hlc at) {

@@ -87,7 +87,7 @@ class Replica : Component {
   /// Restores the value of a stub with the same version. Returns true if the value was stored.
   [[nodiscard]] bool revive(Now now, const Link& link, const crdt::Incoming& record, Revival how);
   /// Merges a value that a neighbour hands over, like a fetched one. Returns true if the value was stored.
-  bool take_handed(Now now, const Link& link, const crdt::Incoming& record);
+  bool take_handed(Now now, const Link& link, const crdt::Incoming& record, bool is_late = false);
   /// Returns a counter that rises whenever this node learns of a write without keeping its value. It is zero
   /// only if the node has every value that it was ever sent, unless has_evicted().
   [[nodiscard]] std::uint64_t values_lacked() const {
