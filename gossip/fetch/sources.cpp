@@ -113,8 +113,7 @@ bool Sources::has_likely_holder(crdt::KeyHash hash, crdt::Version version) const
 
 bool Sources::are_asked_together(crdt::KeyHash hash, crdt::Version version) const {
   if (has_likely_holder(hash, version) && holder_hit_rate_ >= certain_hit_rate) return false;
-  return std::ranges::none_of(links_.established(),
-                              [](const auto& each) { return each.second->roles.is_moving_keys(); });
+  return !links_.any_established([](const Link& link) { return link.roles.is_moving_keys(); });
 }
 
 void Sources::on_first_answer(crdt::KeyHash hash, crdt::Version version, bool has_value) {

@@ -190,8 +190,8 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
     begin_list(now, link.id, versions.range, versions.parts, false);
   // Fetch nothing while a catch-up is arriving. The writes that it has yet to deliver would look like a dead
   // node's lost writes, and would be transferred a second time, without rate control.
-  const auto sends_catch_up = [&](const auto& entry) { return catch_up_client_.is_receiving(*entry.second); };
-  if (std::ranges::any_of(links_.established(), sends_catch_up)) return;
+  const auto sends_catch_up = [&](const Link& each) { return catch_up_client_.is_receiving(each); };
+  if (links_.any_established(sends_catch_up)) return;
   Fetch fetch{.whole = true};
   std::uint64_t orphans = 0;
   for (const crdt::Incoming& record : versions.records) {
