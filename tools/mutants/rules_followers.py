@@ -29,7 +29,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "remove(set == rows_.end() ? rows_.begin() : set);", "remove(rows_.begin());"),
     ("repetition: the first member corrects the times", WRITES, "listed_.shift_times(-ahead);", "{}"),
     ("repetition: an atomic call drops the listed value", WRITES,
-     "listed_.drop_value(call.errand.hashes.front());", "{}"),
+     "listed_.drop_value(call.hash);", "{}"),
     ("repetition: other calls go behind the last part", WRITES, "if (listed_.has_unsent()) return;", ""),
     ("repetition: the member streams what it holds", REPEATED,
      "if (held && !is_revived && may_be", "if (held && is_revived && may_be"),

@@ -175,7 +175,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("audit: a list is answered if it was asked for", "gossip/replication/auditor.cpp",
      "if (versions.answer && std::exchange(states_[link].versions_due, false))", "if (versions.answer)"),
     ("audit: nothing is repaired during a catch-up", "gossip/replication/auditor.cpp",
-     "  if (std::ranges::any_of(links_.established(), sends_catch_up)) return;\n", ""),
+     "  if (links_.any_established(sends_catch_up)) return;\n", ""),
     ("audit: what this node has forgotten is not compared", "gossip/replication/auditor.cpp",
      "const crdt::AuditRange& range) {\n  if (", "const crdt::AuditRange& range) {\n  return true;\n  if ("),
     ("pushes: what one wrote that never covered anything is sent once", "gossip/replication/sender_scans.cpp",

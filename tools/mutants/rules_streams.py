@@ -173,7 +173,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("refusal: nobody passes on a watermark beyond its own", "gossip/replication/sender_heartbeats.cpp",
      "std::min(link.streams.peer_watermark(), watermarks_.of(link.peer().origin))",
      "link.streams.peer_watermark()"),
-    ("liveness: bytes of a frame that is not whole show that a peer is alive", "gossip/engine.cpp",
+    ("liveness: bytes of a frame that is not whole show that a peer is alive", "gossip/member_engine.cpp",
      "link->activity.on_bytes(now.steady);", "{}"),
     # The ingress.
     ("ingress: what arrives is passed on", "gossip/replication/replica.cpp",
@@ -226,10 +226,10 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "turns_.push_back(link.id);", "static_cast<void>(turns_);"),
     ("encoding: one message goes to all links that are alike", "gossip/replication/sender.cpp",
      "if (batch.which == which && batch.from == streams_[link].cursor) return &batches_[next++];", ""),
-    ("window: whoever does not read is not answered", "gossip/fetch/fetcher_answers.cpp",
+    ("window: whoever does not read is not answered", "gossip/fetch/fetch_server.cpp",
      " && outbox_.can_send(link, Priority::data)", ""),
     ("window: a fetch is answered when there is space", "gossip/session/sessions.cpp",
-     "fetcher_.resume(now, link);", ""),
+     "fetch_server_.resume(now, link);", ""),
     ("window: nor given chunks", "gossip/replication/transfers.cpp",
      " && (is_scanning || link.window.unsent() < backlog_bytes_max) &&\n"
      "         outbox_.can_send(link, Priority::data)) {",
