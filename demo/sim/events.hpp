@@ -6,9 +6,8 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
-#include <queue>
+#include <map>
 #include <utility>
-#include <vector>
 
 namespace geolru::sim {
 
@@ -21,54 +20,24 @@ class EventQueue {
   using Action = std::function<void()>;
 
   [[nodiscard]] Us now() const { return now_; }
-  [[nodiscard]] bool empty() const { return heap_.empty(); }
-  [[nodiscard]] std::uint64_t events_run() const { return events_run_; }
 
   /// Runs `action` at that time, or now if it is past, after all that was due then before.
-  void at(Us when, Action action) {
-    if (free_slots_.empty()) {
-      free_slots_.push_back(actions_.size());
-      actions_.emplace_back();
-    }
-    const std::size_t slot = free_slots_.back();
-    free_slots_.pop_back();
-    actions_[slot] = std::move(action);
-    heap_.push({std::max(when, now_), next_sequence_++, slot});
-  }
+  void at(Us when, Action action) { due_.emplace(std::max(when, now_), std::move(action)); }
   void after(Us delay, Action action) { at(now_ + delay, std::move(action)); }
 
-  void run_next() {
-    const Event event = heap_.top();
-    heap_.pop();
-    const Action action = std::exchange(actions_[event.slot], nullptr);
-    free_slots_.push_back(event.slot);
-    now_ = event.at;
-    ++events_run_;
-    action();
-  }
   /// Runs all that is due up to and including `until`, and leaves the time there.
   void run_until(Us until) {
-    while (!heap_.empty() && heap_.top().at <= until) run_next();
+    while (!due_.empty() && due_.begin()->first <= until) {
+      const auto event = due_.extract(due_.begin());
+      now_ = event.key();
+      event.mapped()();
+    }
     now_ = std::max(now_, until);
   }
 
  private:
-  struct Event {
-    Us at;
-    std::uint64_t sequence;
-    std::size_t slot;  // of its action, which so stays in place while the heap moves its events
-
-    bool operator>(const Event& other) const {
-      return at != other.at ? at > other.at : sequence > other.sequence;
-    }
-  };
-
-  std::priority_queue<Event, std::vector<Event>, std::greater<>> heap_;
-  std::vector<Action> actions_;
-  std::vector<std::size_t> free_slots_;
+  std::multimap<Us, Action> due_;  // Actions of the same time stay in the order of their insertion.
   Us now_{0};
-  std::uint64_t next_sequence_ = 0;
-  std::uint64_t events_run_ = 0;
 };
 
 }  // namespace geolru::sim
