@@ -179,8 +179,9 @@ void Network::pump(ConnectionId id, unsigned side) {
     pipe.last_due = item.due;
     if (item.frame) {
       pipe.buffered += bytes;
-      ++pipe.traffic.frames;
-      pipe.traffic.bytes += bytes;
+      Traffic& traffic = traffic_[{from, to}];
+      ++traffic.frames;
+      traffic.bytes += bytes;
       if (pipe.taken == 0) events_.after(Us{0}, [this, id, side] { took(id, side); });
       pipe.taken += static_cast<std::uint32_t>(bytes);
     }
@@ -196,33 +197,6 @@ void Network::took(ConnectionId id, unsigned side) {
   connection->pipes[side].unsent -= bytes;
   if (!alive(end)) return;
   hosts_.sent(end.node, end.link, bytes);
-}
-
-void Network::forget(ConnectionId id) {
-  const Connection& connection = *connections_[id];
-  for (unsigned side : {0u, 1u}) {
-    const Traffic& traffic = connection.pipes[side].traffic;
-    if (traffic.frames == 0) continue;
-    Traffic& past = past_traffic_[{connection.ends[side].node, connection.ends[1 - side].node}];
-    past.frames += traffic.frames;
-    past.bytes += traffic.bytes;
-  }
-  connections_[id].reset();
-}
-
-std::map<std::pair<NodeId, NodeId>, Network::Traffic> Network::traffic() const {
-  auto sum = past_traffic_;
-  for (const auto& connection : connections_) {
-    if (!connection) continue;
-    for (unsigned side : {0u, 1u}) {
-      const Traffic& traffic = connection->pipes[side].traffic;
-      if (traffic.frames == 0) continue;
-      Traffic& all = sum[{connection->ends[side].node, connection->ends[1 - side].node}];
-      all.frames += traffic.frames;
-      all.bytes += traffic.bytes;
-    }
-  }
-  return sum;
 }
 
 void Network::schedule_arrival(ConnectionId id, unsigned side, Us when) {
@@ -320,7 +294,7 @@ void Network::close_end(ConnectionId id, unsigned side) {
   End& end = connection.ends[side];
   end_of(end.node, end.link).open = false;
   end.open = false;
-  if (!alive(connection.ends[1 - side])) forget(id);
+  if (!alive(connection.ends[1 - side])) connections_[id].reset();
 }
 
 void Network::heal(NodeId from, NodeId to) {
@@ -386,7 +360,7 @@ void Network::host_gone(NodeId node, bool peers_learn) {
       connection->ends[side].open = false;
       const NodeId peer = connection->ends[1 - side].node;
       if (!alive(connection->ends[1 - side])) {
-        forget(id);
+        connections_[id].reset();
       } else if (peers_learn && !is_cut(node, peer)) {
         tell_gone(id, 1 - side, events_.now() + delay(node, peer), "connection reset");
       }

@@ -85,7 +85,7 @@ class Network {
   struct Traffic {
     std::uint64_t frames = 0, bytes = 0;
   };
-  [[nodiscard]] std::map<std::pair<NodeId, NodeId>, Traffic> traffic() const;
+  [[nodiscard]] std::map<std::pair<NodeId, NodeId>, Traffic> traffic() const { return traffic_; }
   [[nodiscard]] std::uint64_t frames_delivered() const { return frames_delivered_; }
   /// `unsent_max` is the most unsent bytes that any connection has held. `overfill_max` is the most bytes
   /// that any connection was given while its window was full, apart from the allowances for fetch requests and
@@ -124,7 +124,6 @@ class Network {
     Us told_at{};               // and was there to hear of them
     std::size_t delivered = 0;  // bytes
     std::uint32_t taken = 0;    // bytes of which the sender is about to hear that they have departed
-    Traffic traffic;
   };
   /// Side 0 dialled; pipe s leads away from side s.
   struct Connection {
@@ -145,7 +144,6 @@ class Network {
   void arrive(ConnectionId id, unsigned side);
   void deliver(ConnectionId id, unsigned side, const Item& item);
   void took(ConnectionId id, unsigned side);
-  void forget(ConnectionId id);
   void reset(ConnectionId id);
   void tell_gone(ConnectionId id, unsigned side, Us when, const std::string& reason);
   void close_end(ConnectionId id, unsigned side);
@@ -164,8 +162,8 @@ class Network {
     bool open = false;
   };
   [[nodiscard]] LinkEnd& end_of(NodeId node, LinkId link);
-  std::vector<std::vector<LinkEnd>> links_;                    // by node and link, which engines count from 1
-  std::map<std::pair<NodeId, NodeId>, Traffic> past_traffic_;  // of connections that are over
+  std::vector<std::vector<LinkEnd>> links_;               // by node and link, which engines count from 1
+  std::map<std::pair<NodeId, NodeId>, Traffic> traffic_;  // by sender and receiver
   std::uint64_t frames_delivered_ = 0, false_timeouts_ = 0;
   std::size_t unsent_max_ = 0, overfill_max_ = 0, frame_max_ = 0, link_bytes_ = 0;
 };
