@@ -6,11 +6,15 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "demo/sim/world.hpp"
 
 namespace geolru::sim {
+
+/// How often each thing happened: every rule of the protocol that a run can exercise, in a fixed order.
+using Tally = std::vector<std::pair<std::string, std::uint64_t>>;
 
 struct Capacity {
   std::size_t entries = 1000, stubs = 1000;

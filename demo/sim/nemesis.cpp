@@ -3,28 +3,31 @@
 
 namespace geolru::sim {
 
-Nemesis::Nemesis(World& world, const Faults& faults, std::uint64_t seed)
-    : world_{world}, faults_{faults}, random_{seed} {}
+const std::vector<Nemesis::Kind> Nemesis::kinds{
+    {"link cuts", &Faults::link_cuts, Target::node, [](Nemesis& n) { n.cut(true); }},
+    {"one-way cuts", &Faults::one_way_cuts, Target::node, [](Nemesis& n) { n.cut(false); }},
+    {"region cuts", &Faults::region_cuts, Target::region, [](Nemesis& n) { n.cut_region(); }},
+    {"resets", &Faults::resets, Target::node, [](Nemesis& n) { n.reset_connection(); }},
+    {"crashes", &Faults::crashes, Target::node, [](Nemesis& n) { n.stop(n.any_node(), false); }},
+    {"leaves", &Faults::leaves, Target::node, [](Nemesis& n) { n.stop(n.any_node(), true); }},
+    {"pauses", &Faults::pauses, Target::node, [](Nemesis& n) { n.pause(n.any_node()); }},
+    {"slow readers", &Faults::slow_readers, Target::node, [](Nemesis& n) { n.read_slowly(n.any_node()); }},
+    {"clock changes", &Faults::clock_changes, Target::node, [](Nemesis& n) { n.set_clock(n.any_node()); }},
+    {"blips", &Faults::blips, Target::cluster, [](Nemesis& n) { n.step_and_back(); }},
+    {"freezes", &Faults::freezes, Target::node, [](Nemesis& n) { n.freeze_one(n.any_node()); }},
+    {"detours", &Faults::detours, Target::node, [](Nemesis& n) { n.delay_one_way(); }},
+    {"floods", &Faults::floods, Target::cluster, [](Nemesis& n) { n.write_many(n.any_member()); }},
+    {"drains", &Faults::drains, Target::node, [](Nemesis& n) { n.drain_and_stop(n.any_node()); }},
+    {"shutdowns", &Faults::shutdowns, Target::cluster, [](Nemesis& n) { n.shut_down_all(); }},
+    {"isolations of followers", &Faults::isolations, Target::follower_links,
+     [](Nemesis& n) { n.isolate_follower(); }},
+    {"strandings of members", &Faults::strandings, Target::follower_links,
+     [](Nemesis& n) { n.strand_member(); }},
+};
 
-const char* Nemesis::name(std::size_t kind) {
-  static constexpr std::array<const char*, kinds> names{"link cuts",
-                                                        "one-way cuts",
-                                                        "region cuts",
-                                                        "resets",
-                                                        "crashes",
-                                                        "leaves",
-                                                        "pauses",
-                                                        "slow readers",
-                                                        "clock changes",
-                                                        "blips",
-                                                        "freezes",
-                                                        "detours",
-                                                        "floods",
-                                                        "drains",
-                                                        "shutdowns",
-                                                        "isolations of followers",
-                                                        "strandings of members"};
-  return names[kind];
+Nemesis::Nemesis(World& world, const Faults& faults, std::uint64_t seed)
+    : world_{world}, faults_{faults}, random_{seed} {
+  for (const Kind& kind : kinds) tally_.emplace_back(kind.name, 0);
 }
 
 void Nemesis::run() {
@@ -35,88 +38,38 @@ void Nemesis::run() {
     const auto drift = static_cast<int>(random_.between(-faults_.drift_ppm_max, faults_.drift_ppm_max));
     world_.set_wall(node, Us{random_.between(-skew, skew)}, drift);
   }
-  const Faults& f = faults_;
-  next(link_cut, f.link_cuts);
-  next(one_way_cut, f.one_way_cuts);
-  next(region_cut, f.regions > 1 ? f.region_cuts : 0);
-  next(reset, f.resets);
-  next(crash, f.crashes);
-  next(leave, f.leaves);
-  next(pause, f.pauses);
-  next(slow_reader, f.slow_readers);
-  next(clock, f.clock_changes);
-  next(blip, f.blips);
-  next(freeze, f.freezes);
-  next(detour, f.detours);
-  next(flood, f.floods);
-  next(drain, f.drains);
-  next(shutdown, f.shutdowns);
-  if (nodes() == world_.size()) return;
-  next(isolation, f.isolations);
-  next(stranding, f.strandings);
+  for (std::size_t kind = 0; kind < kinds.size(); ++kind) next(kind);
 }
 
-void Nemesis::next(Kind kind, unsigned per_minute) {
-  if (per_minute == 0) return;
+void Nemesis::next(std::size_t kind) {
+  const unsigned per_minute = faults_.*kinds[kind].per_minute;
+  const Target target = kinds[kind].target;
+  if (per_minute == 0 || (target == Target::region && faults_.regions <= 1)) return;
+  if (target == Target::follower_links && nodes() == world_.size()) return;
   std::uint64_t mean = 60'000'000 / per_minute;
   // Followers take their share of the faults that strike single nodes, without sparing the members.
-  const bool is_shared = kind != region_cut && kind != blip && kind != flood && kind < shutdown;
-  if (is_shared) mean = mean * world_.size() / nodes();
-  later(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, kind, per_minute] {
-    strike(kind);
-    next(kind, per_minute);
+  if (target == Target::node) mean = mean * world_.size() / nodes();
+  later(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, kind] {
+    ++tally_[kind].second;
+    kinds[kind].strike(*this);
+    next(kind);
   });
 }
 
-void Nemesis::strike(Kind kind) {
-  ++counts_[kind];
-  switch (kind) {
-    case link_cut:
-      return cut(true);
-    case one_way_cut:
-      return cut(false);
-    case region_cut:
-      return cut_region();
-    case reset:
-      world_.happened("a connection is reset");
-      world_.network().reset_one(random_.next());
-      return;
-    case crash:
-      return stop(any_node(), false);
-    case leave:
-      return stop(any_node(), true);
-    case shutdown:
-      return shut_down_all();
-    case clock:
-      return set_clock(any_node());
-    case blip:
-      return step_and_back();
-    case freeze:
-      return freeze_one(any_node());
-    case detour:
-      return delay_one_way();
-    case flood:
-      return write_many(any_member());
-    case drain:
-      return drain_and_stop(any_node());
-    case isolation:
-      return isolate_follower();
-    case stranding:
-      return strand_member();
-    case pause: {
-      const NodeId node = any_node();
-      world_.happened(world_.name(node) + " pauses");
-      return world_.pause(node, world_.now() + up_to(faults_.pause_max));
-    }
-    case slow_reader: {
-      const NodeId node = any_node();
-      world_.happened(world_.name(node) + " reads slowly");
-      world_.network().set_read_rate(node, 1'000 + random_.below(50'000));
-      return later(up_to(faults_.cut_max), [this, node] { world_.network().set_read_rate(node, 0); });
-    }
-    case kinds:
-      return;
-  }
+void Nemesis::reset_connection() {
+  world_.happened("a connection is reset");
+  world_.network().reset_one(random_.next());
+}
+
+void Nemesis::pause(NodeId node) {
+  world_.happened(world_.name(node) + " pauses");
+  world_.pause(node, world_.now() + up_to(faults_.pause_max));
+}
+
+void Nemesis::read_slowly(NodeId node) {
+  world_.happened(world_.name(node) + " reads slowly");
+  world_.network().set_read_rate(node, 1'000 + random_.below(50'000));
+  later(up_to(faults_.cut_max), [this, node] { world_.network().set_read_rate(node, 0); });
 }
 
 void Nemesis::cut(bool both_ways) {

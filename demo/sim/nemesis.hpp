@@ -1,7 +1,7 @@
 // demo/sim/nemesis.hpp – makes go wrong in a World what a Faults asks for, and heals it. Serialised.
 #pragma once
 
-#include <array>
+#include <vector>
 
 #include "demo/sim/faults.hpp"
 #include "demo/sim/world.hpp"
@@ -17,32 +17,24 @@ class Nemesis {
   /// short-lived.
   void heal();
 
-  enum Kind : std::size_t {
-    link_cut,
-    one_way_cut,
-    region_cut,
-    reset,
-    crash,
-    leave,
-    pause,
-    slow_reader,
-    clock,
-    blip,
-    freeze,
-    detour,
-    flood,
-    drain,
-    shutdown,
-    isolation,
-    stranding,
-    kinds
-  };
-  [[nodiscard]] static const char* name(std::size_t kind);
-  [[nodiscard]] const std::array<std::uint64_t, kinds>& counts() const { return counts_; }
+  /// Returns the name of each kind of fault, and how often it has struck.
+  [[nodiscard]] const Tally& tally() const { return tally_; }
 
  private:
-  void next(Kind kind, unsigned per_minute);
-  void strike(Kind kind);
+  /// What a fault strikes. The last two need several regions, and followers.
+  enum class Target { node, cluster, region, follower_links };
+  struct Kind {
+    const char* name;
+    unsigned Faults::*per_minute;
+    Target target;
+    void (*strike)(Nemesis&);
+  };
+  static const std::vector<Kind> kinds;
+
+  void next(std::size_t kind);
+  void reset_connection();
+  void pause(NodeId node);
+  void read_slowly(NodeId node);
   void cut(bool both_ways);
   void cut_region();
   void stop(NodeId node, bool politely);
@@ -75,7 +67,7 @@ class Nemesis {
   const Faults faults_;
   Random random_;
   std::uint64_t round_ = 0;
-  std::array<std::uint64_t, kinds> counts_{};
+  Tally tally_;  // In the order of `kinds`.
 };
 
 }  // namespace geolru::sim

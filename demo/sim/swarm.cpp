@@ -94,8 +94,7 @@ Tally tally_of(Cluster& cluster) {
               {"nodes of protocol 5", cluster.faults().protocol_5},
               {"nodes of protocols 6 and 7", cluster.faults().protocol_6 + cluster.faults().protocol_7},
               {"writes lost with their node", cluster.checker().history().lost()}};
-  for (std::size_t i = 0; i < Nemesis::kinds; ++i)
-    tally.emplace_back(Nemesis::name(i), cluster.nemesis().counts()[i]);
+  for (const auto& row : cluster.nemesis().tally()) tally.push_back(row);
   tally.emplace_back("followers", cluster.world().size_with_followers() - cluster.world().size());
   tally.emplace_back("calls on followers", cluster.follower_users().calls());
   tally.emplace_back("records made by repetitions", cluster.follower_writes().repetitions());

@@ -14,8 +14,6 @@
 
 namespace geolru::sim {
 
-/// How often each thing happened: every rule of the protocol that a run can exercise, in a fixed order.
-using Tally = std::vector<std::pair<std::string, std::uint64_t>>;
 /// In a tally: 1 for a run in which some node was still an outlier on and off at the end.
 inline constexpr const char* kept_flapping = "clusters in which an outlier kept flapping";
 
