@@ -70,70 +70,50 @@ bool is_prompt(const Faults& f) {
 
 }  // namespace
 
-Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
-  Random seeds{faults.seed};
-  world_ = std::make_unique<World>(world_options(faults));
-  follower_writes_ = std::make_unique<FollowerWrites>(*world_);
-  CheckerOptions options;
-  options.seed = faults.seed;
-  checker_ = std::make_unique<Checker>(*world_, options);
-  loads_ = std::make_unique<LoadChecker>(*world_, *checker_, faults.max_drift);
-  mutes_ = std::make_unique<MuteChecker>(*world_, *checker_);
-  walls_ = std::make_unique<WallChecker>(*world_, *checker_, is_wide(faults));
-  outliers_ = std::make_unique<OutlierChecker>(*world_, *checker_);
-  leases_ = std::make_unique<LeaseChecker>(*world_, *checker_, is_prompt(faults));
-  entries_ = std::make_unique<EntryChecker>(*world_, *checker_);
-  restores_ = std::make_unique<RestoreChecker>(*world_, *checker_);
-  mirrors_ = std::make_unique<MirrorChecker>(*world_, *checker_);
-  transcript_ = std::make_unique<Transcript>(*world_, out);
-  nemesis_ = std::make_unique<Nemesis>(*world_, faults, seeds.next());
-  load_users_ = std::make_unique<LoadUsers>(*world_, *checker_, *entries_, faults, ~faults.seed);
-  users_ = std::make_unique<MixedLoad>(*world_, *load_users_, faults, seeds.next());
-  entry_users_ = std::make_unique<EntryLoad>(*world_, *load_users_, faults, seeds.next());
-  callers_ = std::make_unique<Callers>(*world_, faults.seed, "the swarm");
-  bystanders_ = std::make_unique<Bystanders>(*world_, *checker_, *callers_, *follower_writes_, faults);
-  repetitions_ = std::make_unique<RepetitionChecker>(*world_, *checker_, *follower_writes_, faults);
-  follower_users_ =
-      std::make_unique<FollowerUsers>(*world_, *checker_, *callers_, *follower_writes_, *bystanders_, faults);
-  world_->lose_records(faults.records_lost);
-  for (NodeSpec& spec : node_specs(faults)) world_->add(std::move(spec));
-  for (NodeId node = 0; node < world_->size_with_followers(); ++node) world_->start(node);
+Cluster::Cluster(const Faults& faults, std::ostream* out)
+    : faults_{faults},
+      walls_{world_, checker_, is_wide(faults)},
+      leases_{world_, checker_, is_prompt(faults)},
+      transcript_{world_, out} {
+  world_.lose_records(faults.records_lost);
+  for (NodeSpec& spec : node_specs(faults)) world_.add(std::move(spec));
+  for (NodeId node = 0; node < world_.size_with_followers(); ++node) world_.start(node);
 }
 
 void Cluster::run_for(Us time) {
-  world_->is_source_down = false;
-  nemesis_->run();
-  users_->run();
-  entry_users_->run();
-  bystanders_->run();
-  follower_users_->run();
-  world_->events().run_until(world_->now() + time);
-  world_->is_source_down = true;
-  users_->stop();
-  entry_users_->stop();
-  bystanders_->stop();
-  follower_users_->stop();
+  world_.is_source_down = false;
+  nemesis_.run();
+  users_.run();
+  entry_users_.run();
+  bystanders_.run();
+  follower_users_.run();
+  world_.events().run_until(world_.now() + time);
+  world_.is_source_down = true;
+  users_.stop();
+  entry_users_.stop();
+  bystanders_.stop();
+  follower_users_.stop();
 }
 
 void Cluster::heal() {
-  nemesis_->heal();
-  healed_at_ = world_->now();
+  nemesis_.heal();
+  healed_at_ = world_.now();
 }
 
 bool Cluster::agrees_within(Us time) {
-  const Us deadline = world_->now() + time;
+  const Us deadline = world_.now() + time;
   while (true) {
-    const auto why = checker_->disagreement();
+    const auto why = checker_.disagreement();
     // An outlier whose clock comes to agree sends what it held back: only one that never does stays excused.
-    if (!why && (!checker_->is_any_outvoted() || world_->now() >= deadline)) {
-      agreed_after_ = world_->now() - healed_at_;
+    if (!why && (!checker_.is_any_outvoted() || world_.now() >= deadline)) {
+      agreed_after_ = world_.now() - healed_at_;
       disagreement_.clear();
-      world_->network().set_link_bytes(0);
+      world_.network().set_link_bytes(0);
       return true;
     }
     disagreement_ = why.value_or("a node is outvoted");
-    if (world_->now() >= deadline) return false;
-    world_->events().run_until(std::min(deadline, world_->now() + 100ms));
+    if (world_.now() >= deadline) return false;
+    world_.events().run_until(std::min(deadline, world_.now() + 100ms));
   }
 }
 
@@ -141,32 +121,32 @@ void Cluster::falls_quiet_for(Us time) {
   // A slow link can hold a minute of large values, and repairs go on until those have arrived.
   const std::uint64_t windows_max = faults_.bytes_per_s != 0 ? 48 : 12;
   const auto count = [&] {
-    const gossip::EngineStats stats = world_->total_stats();
+    const gossip::EngineStats stats = world_.total_stats();
     return stats.values_out_by_anti_entropy + stats.resyncs;
   };
   for (std::uint64_t before = count(), window = 0; window < windows_max; ++window) {
-    world_->events().run_until(world_->now() + time);
+    world_.events().run_until(world_.now() + time);
     const std::uint64_t after = count();
     if (after == before) return;
     before = after;
   }
-  checker_->fail("Quiet", 0, "nodes that agree go on sending values by anti-entropy, or resync");
+  checker_.fail("Quiet", 0, "nodes that agree go on sending values by anti-entropy, or resync");
 }
 
 void Cluster::ends_calls_within(Us time) {
-  for (NodeId node = 0; node < world_->size(); ++node) {
-    for (const Us deadline = world_->now() + time; world_->up(node) && world_->process(node).has_calls();) {
-      if (world_->now() >= deadline) checker_->fail("Kept", node, "a call has not ended");
-      world_->events().run_until(world_->now() + 1s);
+  for (NodeId node = 0; node < world_.size(); ++node) {
+    for (const Us deadline = world_.now() + time; world_.up(node) && world_.process(node).has_calls();) {
+      if (world_.now() >= deadline) checker_.fail("Kept", node, "a call has not ended");
+      world_.events().run_until(world_.now() + 1s);
     }
   }
 }
 
 Hlc Cluster::highest_gc_horizon() {
   Hlc latest;
-  for (NodeId node = 0; node < world_->size(); ++node) {
-    if (!world_->up(node)) continue;
-    for (const auto& [origin, gc_horizon] : world_->store(node).gc_horizons())
+  for (NodeId node = 0; node < world_.size(); ++node) {
+    if (!world_.up(node)) continue;
+    for (const auto& [origin, gc_horizon] : world_.store(node).gc_horizons())
       latest = std::max(latest, gc_horizon);
   }
   return latest;
@@ -176,24 +156,24 @@ Hlc Cluster::highest_gc_horizon() {
 /// is outvoted neither audits nor is audited.
 std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
   const Hlc gc_horizon = highest_gc_horizon();
-  const WallMs until = world_->true_wall() + std::chrono::ceil<Ms>(time);
+  const WallMs until = world_.true_wall() + std::chrono::ceil<Ms>(time);
   std::vector<Loss> losses;
   const auto audits = [&](NodeId node) {
-    return world_->up(node) && !checker_->is_outvoted(world_->store(node).self());
+    return world_.up(node) && !checker_.is_outvoted(world_.store(node).self());
   };
-  for (NodeId node = 0; node < world_->size(); ++node) {
+  for (NodeId node = 0; node < world_.size(); ++node) {
     if (!audits(node)) continue;
-    world_->store(node).for_each([&](const crdt::Outgoing& slot) {
+    world_.store(node).for_each([&](const crdt::Outgoing& slot) {
       const bool is_covered =
-          slot.meta.stamp.hlc <= crdt::find_stamp(world_->engine(node).watermarks(), slot.meta.stamp.origin);
+          slot.meta.stamp.hlc <= crdt::find_stamp(world_.engine(node).watermarks(), slot.meta.stamp.origin);
       if (is_covered && slot.meta.as_of > gc_horizon && slot.meta.as_of.ms() + faults_.max_ttl > until)
         losses.push_back({node, slot});
     });
   }
   std::erase_if(losses, [&](const Loss& loss) {
-    for (NodeId node = 0; node < world_->size(); ++node) {
+    for (NodeId node = 0; node < world_.size(); ++node) {
       if (node == loss.node || !audits(node)) continue;
-      const auto held = world_->store(node).peek(loss.slot.meta.hash);
+      const auto held = world_.store(node).peek(loss.slot.meta.hash);
       if (held && held->meta.version() == loss.slot.meta.version()) return false;
     }
     return true;
@@ -211,17 +191,17 @@ void Cluster::loses_and_repairs(unsigned slots) {
     if (losses.empty()) return;
     const Loss& loss = losses[random.below(losses.size())];
     const crdt::Meta& lost = loss.slot.meta;
-    world_->happened(world_->name(loss.node) + " loses a slot");
-    checker_->expect_repair(loss.node, lost);
-    world_->lose_slot(loss.node, lost.hash);
+    world_.happened(world_.name(loss.node) + " loses a slot");
+    checker_.expect_repair(loss.node, lost);
+    world_.lose_slot(loss.node, lost.hash);
     const auto is_back = [&] {
-      const auto held = world_->store(loss.node).peek(lost.hash);
+      const auto held = world_.store(loss.node).peek(lost.hash);
       return held && held->meta.version() >= lost.version();
     };
-    for (const Us deadline = world_->now() + timeout; world_->now() < deadline && !is_back();)
-      world_->events().run_until(world_->now() + 1s);
+    for (const Us deadline = world_.now() + timeout; world_.now() < deadline && !is_back();)
+      world_.events().run_until(world_.now() + 1s);
     if (!is_back() && lost.as_of > highest_gc_horizon())
-      checker_->fail("Audit", loss.node, "a slot that was lost is not found");
+      checker_.fail("Audit", loss.node, "a slot that was lost is not found");
   }
 }
 
@@ -232,133 +212,133 @@ void Cluster::writes_in_real_time() {
       std::ranges::all_of(faults_.capacities, [](const Capacity& each) { return each.stubs >= 100; });
   const bool are_dialable = faults_.nodes - faults_.dial_only >= faults_.regions;
   if (!is_wide(faults_) || !have_enough_stubs || !are_dialable || faults_.gossip_interval < Ms{1'000} ||
-      checker_->is_any_outvoted())
+      checker_.is_any_outvoted())
     return;
   // Into the region of a node that cannot be dialled, by the member there that takes writes in, and on to
   // that node.
   constexpr int hops = 3;
   const Us soon = hops * (way() + faults_.wake_lateness + 20ms);
-  for (NodeId from = 0; from < world_->size(); ++from) {
-    if (!world_->up(from)) continue;
+  for (NodeId from = 0; from < world_.size(); ++from) {
+    if (!world_.up(from)) continue;
     const std::string key = "soon" + std::to_string(from);
-    const Stamp made = world_->set(from, key, faults_.max_ttl);
-    world_->events().run_until(world_->now() + soon);
-    for (NodeId to = 0; to < world_->size(); ++to) {
-      if (!world_->up(to)) continue;
-      const auto held = world_->store(to).peek(world_->hash(key));
+    const Stamp made = world_.set(from, key, faults_.max_ttl);
+    world_.events().run_until(world_.now() + soon);
+    for (NodeId to = 0; to < world_.size(); ++to) {
+      if (!world_.up(to)) continue;
+      const auto held = world_.store(to).peek(world_.hash(key));
       if (!held || held->meta.stamp.hlc < made.hlc)
-        checker_->fail("Real time", to,
-                       "a write of " + world_->name(from) + " is not there after " +
-                           std::to_string(soon.count() / 1'000) + " ms");
+        checker_.fail("Real time", to,
+                      "a write of " + world_.name(from) + " is not there after " +
+                          std::to_string(soon.count() / 1'000) + " ms");
     }
   }
 }
 
 void Cluster::resyncs_beside_erasures() {
-  if (world_->size() != 2) return;
+  if (world_.size() != 2) return;
   constexpr unsigned keys = 40, values = 60, erasures = 200, stalls_at = 10;
   constexpr std::size_t value_bytes = 30'000;  // All of them are more than a link takes at once,
   constexpr std::size_t read_rate = 300'000;   // and this makes it take seconds.
   const auto holds_all = [this](NodeId node) {
-    const crdt::StoreOptions& store = world_->spec(node).store;
+    const crdt::StoreOptions& store = world_.spec(node).store;
     return store.capacity_entries >= 2 * (keys + values) && store.capacity_bytes >= 2 * values * value_bytes;
   };
   const auto forgets = [this](NodeId node) {
-    const crdt::StoreOptions& store = world_->spec(node).store;
+    const crdt::StoreOptions& store = world_.spec(node).store;
     return store.stub_slots && *store.stub_slots < keys && store.stub_age_min == Ms{0};
   };
   const auto remembers = [this](NodeId node) {
-    const std::optional<std::size_t>& stubs = world_->spec(node).store.stub_slots;
+    const std::optional<std::size_t>& stubs = world_.spec(node).store.stub_slots;
     return !stubs || *stubs >= 2 * keys;
   };
   const NodeId from = forgets(0) ? 0 : 1;
   const NodeId to = 1 - from;
   if (!holds_all(0) || !holds_all(1) || !forgets(from)) return;
-  world_->happened(world_->name(to) + " begins anew beside erasures");
-  world_->crash(to);
-  for (unsigned i = 0; i < keys; ++i) world_->set(from, "e" + std::to_string(i), faults_.max_ttl);
+  world_.happened(world_.name(to) + " begins anew beside erasures");
+  world_.crash(to);
+  for (unsigned i = 0; i < keys; ++i) world_.set(from, "e" + std::to_string(i), faults_.max_ttl);
   for (unsigned i = 0; i < values; ++i)
-    world_->set(from, "v" + std::to_string(i), faults_.max_ttl, value_bytes);
-  for (unsigned i = 0; i < keys; ++i) world_->erase(from, "gone" + std::to_string(i));
-  world_->network().set_read_rate(to, read_rate);
-  world_->network().set_link_bytes(faults_.link_bytes);
-  world_->start(to);
+    world_.set(from, "v" + std::to_string(i), faults_.max_ttl, value_bytes);
+  for (unsigned i = 0; i < keys; ++i) world_.erase(from, "gone" + std::to_string(i));
+  world_.network().set_read_rate(to, read_rate);
+  world_.network().set_link_bytes(faults_.link_bytes);
+  world_.start(to);
   for (unsigned i = 0; i < erasures; ++i) {
-    world_->events().run_until(world_->now() + 50ms);
+    world_.events().run_until(world_.now() + 50ms);
     // Its link is full, and nothing else may be said on it meanwhile.
-    if (i == stalls_at) world_->pause(to, world_->now() + 6s);
-    world_->erase(from, (i % 4 == 0 ? "e" : "gone") + std::to_string(i / 4));
+    if (i == stalls_at) world_.pause(to, world_.now() + 6s);
+    world_.erase(from, (i % 4 == 0 ? "e" : "gone") + std::to_string(i / 4));
   }
-  world_->network().set_read_rate(to, 0);
-  world_->events().run_until(world_->now() + 5s);
+  world_.network().set_read_rate(to, 0);
+  world_.events().run_until(world_.now() + 5s);
   // Links that each take some hundred kilobytes need a minute or two for all that there is.
   constexpr Us timeout = 300s;
   if (remembers(to) && faults_.max_ttl >= Ms{600'000}) {
     for (unsigned i = 0; i < values; ++i) check_holds_within(timeout, to, "v" + std::to_string(i));
   }
-  world_->network().set_link_bytes(0);
+  world_.network().set_link_bytes(0);
 }
 
 void Cluster::check_holds_within(Us time, NodeId node, const std::string& key) {
-  for (const Us deadline = world_->now() + time; !world_->look_up(node, key);) {
-    if (world_->now() >= deadline)
-      checker_->fail("Resync", node,
-                     "it does not come to hold \"" + key + "\", which its peer held all along");
-    world_->events().run_until(world_->now() + 1s);
+  for (const Us deadline = world_.now() + time; !world_.look_up(node, key);) {
+    if (world_.now() >= deadline)
+      checker_.fail("Resync", node,
+                    "it does not come to hold \"" + key + "\", which its peer held all along");
+    world_.events().run_until(world_.now() + 1s);
   }
 }
 
 void Cluster::writes_with_clocks_apart() {
-  if (world_->size() != 2 || !faults_.clocks_apart) return;
+  if (world_.size() != 2 || !faults_.clocks_apart) return;
   constexpr unsigned writes = 60;
   constexpr Us pause{100'000};
   const Us lead = Us{faults_.max_drift} * 3 / 2;
   await_up_to_date();
-  world_->happened("the clocks are apart from here");
-  world_->set_wall(0, world_->clock_error(0) + lead, 0);
-  const std::uint64_t before = world_->total_stats().records_out;
+  world_.happened("the clocks are apart from here");
+  world_.set_wall(0, world_.clock_error(0) + lead, 0);
+  const std::uint64_t before = world_.total_stats().records_out;
   for (unsigned i = 0; i < writes; ++i) {
     const NodeId node = i % 2;
-    const Stamp made = world_->set(node, "a" + std::to_string(i), faults_.max_ttl);
-    world_->events().after(apart_due(), [this, node, made] { check_covered_in_time(node, made); });
-    world_->events().run_until(world_->now() + pause);
+    const Stamp made = world_.set(node, "a" + std::to_string(i), faults_.max_ttl);
+    world_.events().after(apart_due(), [this, node, made] { check_covered_in_time(node, made); });
+    world_.events().run_until(world_.now() + pause);
   }
-  world_->events().run_until(world_->now() + apart_due() + pause);
-  const std::uint64_t sent = world_->total_stats().records_out - before;
+  world_.events().run_until(world_.now() + apart_due() + pause);
+  const std::uint64_t sent = world_.total_stats().records_out - before;
   // Some writes are sent twice, until the first refusal tells the sender how far the clocks are apart.
   if (sent > 2 * writes)
-    checker_->fail("Cost", 0,
-                   std::to_string(sent) + " records were sent for " + std::to_string(writes) + " writes");
+    checker_.fail("Cost", 0,
+                  std::to_string(sent) + " records were sent for " + std::to_string(writes) + " writes");
 }
 
 void Cluster::loads_between_clocks() {
-  if (world_->size() != 3 || !faults_.clocks_apart) return;
+  if (world_.size() != 3 || !faults_.clocks_apart) return;
   constexpr NodeId ahead = 0, between = 1, behind = 2;
   constexpr unsigned keys = 4;
-  const auto pass = [this](Us time) { world_->events().run_until(world_->now() + time); };
+  const auto pass = [this](Us time) { world_.events().run_until(world_.now() + time); };
   const auto cut = [this](NodeId a, NodeId b) {
-    world_->network().cut(a, b);
-    world_->network().cut(b, a);
+    world_.network().cut(a, b);
+    world_.network().cut(b, a);
   };
   const Us drift = faults_.max_drift;
-  world_->happened("the clocks are apart from here, as far as is admitted");
+  world_.happened("the clocks are apart from here, as far as is admitted");
   cut(ahead, behind);
   pass(links_last);  // then neither knows the other's clock
-  world_->set_wall(ahead, drift * 9 / 10, 0);
-  world_->set_wall(between, Us{0}, 0);
-  world_->set_wall(behind, -drift * 9 / 10, 0);
+  world_.set_wall(ahead, drift * 9 / 10, 0);
+  world_.set_wall(between, Us{0}, 0);
+  world_.set_wall(behind, -drift * 9 / 10, 0);
   pass(4 * drift + 100ms);
   // From then on nobody lifts its hybrid clock.
   cut(between, behind);
   pass(2 * drift);
-  world_->set(ahead, "lifts", faults_.max_ttl);
+  world_.set(ahead, "lifts", faults_.max_ttl);
   pass(2 * way() + 100ms);
   for (unsigned i = 0; i < keys; ++i) {
     const std::string key = "b" + std::to_string(i);
-    const LoadId load = world_->begin_load(between, key);
+    const LoadId load = world_.begin_load(between, key);
     pass(1ms);
-    world_->set(behind, key, faults_.max_ttl);
-    static_cast<void>(world_->finish_load(between, load, faults_.max_ttl));
+    world_.set(behind, key, faults_.max_ttl);
+    static_cast<void>(world_.finish_load(between, load, faults_.max_ttl));
   }
   pass(4 * drift);
 }
@@ -375,17 +355,17 @@ Us Cluster::apart_due() const { return Us{faults_.max_drift} / 2 + 4 * way() + 3
 /// heartbeats and chunks, and a new write would queue behind those. The links count as drained once each
 /// node's watermark of the other has been up to date for `apart_due()`.
 void Cluster::await_up_to_date() {
-  Us since = world_->now();
-  for (const Us deadline = since + drained_within(); world_->now() - since < apart_due();) {
-    if (world_->now() >= deadline) checker_->fail("Late", 0, "links do not come to deliver in time");
-    world_->events().run_until(world_->now() + 100ms);
-    if (!is_up_to_date(0) || !is_up_to_date(1)) since = world_->now();
+  Us since = world_.now();
+  for (const Us deadline = since + drained_within(); world_.now() - since < apart_due();) {
+    if (world_.now() >= deadline) checker_.fail("Late", 0, "links do not come to deliver in time");
+    world_.events().run_until(world_.now() + 100ms);
+    if (!is_up_to_date(0) || !is_up_to_date(1)) since = world_.now();
   }
 }
 
-bool Cluster::is_up_to_date(NodeId node) const {
-  const WallMs due = world_->wall(1 - node) - std::chrono::ceil<Ms>(apart_due());
-  return crdt::find_stamp(world_->engine(node).watermarks(), world_->store(1 - node).self()).ms() >= due;
+bool Cluster::is_up_to_date(NodeId node) {
+  const WallMs due = world_.wall(1 - node) - std::chrono::ceil<Ms>(apart_due());
+  return crdt::find_stamp(world_.engine(node).watermarks(), world_.store(1 - node).self()).ms() >= due;
 }
 
 /// Returns the longest time that a link needs to deliver its buffered bytes, plus one large value per key
@@ -402,10 +382,10 @@ Us Cluster::drained_within() const {
 
 void Cluster::check_covered_in_time(NodeId from, const Stamp& stamp) {
   const NodeId to = 1 - from;
-  if (world_->store(from).self() != stamp.origin) return;
-  const Hlc watermark = crdt::find_stamp(world_->engine(to).watermarks(), stamp.origin);
+  if (world_.store(from).self() != stamp.origin) return;
+  const Hlc watermark = crdt::find_stamp(world_.engine(to).watermarks(), stamp.origin);
   if (watermark < stamp.hlc)
-    checker_->fail("Late", to, "a write is not closed over in time, by a clock that is behind the writer's");
+    checker_.fail("Late", to, "a write is not closed over in time, by a clock that is behind the writer's");
 }
 
 }  // namespace geolru::sim

@@ -2,7 +2,6 @@
 // Checker. Not thread-safe.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <ostream>
 #include <string>
@@ -83,19 +82,19 @@ class Cluster {
   /// writes them. The LoadChecker judges the results.
   void loads_between_clocks();
 
-  [[nodiscard]] World& world() { return *world_; }
-  [[nodiscard]] Checker& checker() { return *checker_; }
-  [[nodiscard]] const LoadChecker& loads() const { return *loads_; }
-  [[nodiscard]] const RestoreChecker& restores() const { return *restores_; }
-  [[nodiscard]] const Nemesis& nemesis() const { return *nemesis_; }
-  [[nodiscard]] const MixedLoad& users() const { return *users_; }
-  [[nodiscard]] const LoadUsers& load_users() const { return *load_users_; }
-  [[nodiscard]] const EntryLoad& entry_users() const { return *entry_users_; }
-  [[nodiscard]] FollowerUsers& follower_users() { return *follower_users_; }
-  [[nodiscard]] const FollowerWrites& follower_writes() const { return *follower_writes_; }
-  [[nodiscard]] const RepetitionChecker& repetitions() const { return *repetitions_; }
-  [[nodiscard]] Bystanders& bystanders() { return *bystanders_; }
-  [[nodiscard]] std::uint64_t transcript_hash() const { return transcript_->hash(); }
+  [[nodiscard]] World& world() { return world_; }
+  [[nodiscard]] Checker& checker() { return checker_; }
+  [[nodiscard]] const LoadChecker& loads() const { return loads_; }
+  [[nodiscard]] const RestoreChecker& restores() const { return restores_; }
+  [[nodiscard]] const Nemesis& nemesis() const { return nemesis_; }
+  [[nodiscard]] const MixedLoad& users() const { return users_; }
+  [[nodiscard]] const LoadUsers& load_users() const { return load_users_; }
+  [[nodiscard]] const EntryLoad& entry_users() const { return entry_users_; }
+  [[nodiscard]] FollowerUsers& follower_users() { return follower_users_; }
+  [[nodiscard]] const FollowerWrites& follower_writes() const { return follower_writes_; }
+  [[nodiscard]] const RepetitionChecker& repetitions() const { return repetitions_; }
+  [[nodiscard]] Bystanders& bystanders() { return bystanders_; }
+  [[nodiscard]] std::uint64_t transcript_hash() const { return transcript_.hash(); }
   [[nodiscard]] const Faults& faults() const { return faults_; }
 
  private:
@@ -106,7 +105,7 @@ class Cluster {
   [[nodiscard]] std::vector<Loss> slots_to_lose(Us time);
   [[nodiscard]] Hlc highest_gc_horizon();
   void await_up_to_date();
-  [[nodiscard]] bool is_up_to_date(NodeId node) const;
+  [[nodiscard]] bool is_up_to_date(NodeId node);
   [[nodiscard]] Us way() const;
   [[nodiscard]] Us drained_within() const;
   [[nodiscard]] Us apart_due() const;
@@ -114,26 +113,28 @@ class Cluster {
   void check_holds_within(Us time, NodeId node, const std::string& key);
 
   Faults faults_;
-  std::unique_ptr<World> world_;
-  std::unique_ptr<FollowerWrites> follower_writes_;
-  std::unique_ptr<Checker> checker_;
-  std::unique_ptr<LoadChecker> loads_;
-  std::unique_ptr<MuteChecker> mutes_;
-  std::unique_ptr<WallChecker> walls_;
-  std::unique_ptr<OutlierChecker> outliers_;
-  std::unique_ptr<LeaseChecker> leases_;
-  std::unique_ptr<EntryChecker> entries_;
-  std::unique_ptr<RestoreChecker> restores_;
-  std::unique_ptr<MirrorChecker> mirrors_;
-  std::unique_ptr<Transcript> transcript_;
-  std::unique_ptr<Nemesis> nemesis_;
-  std::unique_ptr<LoadUsers> load_users_;
-  std::unique_ptr<MixedLoad> users_;
-  std::unique_ptr<EntryLoad> entry_users_;
-  std::unique_ptr<Callers> callers_;
-  std::unique_ptr<Bystanders> bystanders_;
-  std::unique_ptr<RepetitionChecker> repetitions_;
-  std::unique_ptr<FollowerUsers> follower_users_;
+  Random seeds_{faults_.seed};
+  // The watchers are told of events in the order of their declaration.
+  World world_{world_options(faults_)};
+  FollowerWrites follower_writes_{world_};
+  Checker checker_{world_, {.seed = faults_.seed}};
+  LoadChecker loads_{world_, checker_, faults_.max_drift};
+  MuteChecker mutes_{world_, checker_};
+  WallChecker walls_;
+  OutlierChecker outliers_{world_, checker_};
+  LeaseChecker leases_;
+  EntryChecker entries_{world_, checker_};
+  RestoreChecker restores_{world_, checker_};
+  MirrorChecker mirrors_{world_, checker_};
+  Transcript transcript_;
+  Nemesis nemesis_{world_, faults_, seeds_.next()};
+  LoadUsers load_users_{world_, checker_, entries_, faults_, ~faults_.seed};
+  MixedLoad users_{world_, load_users_, faults_, seeds_.next()};
+  EntryLoad entry_users_{world_, load_users_, faults_, seeds_.next()};
+  Callers callers_{world_, faults_.seed, "the swarm"};
+  Bystanders bystanders_{world_, checker_, callers_, follower_writes_, faults_};
+  RepetitionChecker repetitions_{world_, checker_, follower_writes_, faults_};
+  FollowerUsers follower_users_{world_, checker_, callers_, follower_writes_, bystanders_, faults_};
   Us healed_at_{0}, agreed_after_{0};
   std::string disagreement_;
 };

@@ -41,33 +41,33 @@ std::vector<NodeSpec> node_specs(const Faults& f) {
 }
 
 void Cluster::settles_followers_within(Us time) {
-  World& world = *world_;
-  if (world.size_with_followers() == world.size()) return;
+  if (world_.size_with_followers() == world_.size()) return;
   const auto unsettled = [&]() -> std::optional<NodeId> {
-    for (NodeId node = world.size(); node < world.size_with_followers(); ++node) {
-      if (!world.engine(node).is_ready(world.now_at(node)) || !world.engine(node).is_drained()) return node;
+    for (NodeId node = world_.size(); node < world_.size_with_followers(); ++node) {
+      if (!world_.engine(node).is_ready(world_.now_at(node)) || !world_.engine(node).is_drained())
+        return node;
     }
     return std::nullopt;
   };
   const auto is_any_quarantined = [&] {
-    for (NodeId node = 0; node < world.size(); ++node) {
-      if (world.engine(node).clock_is_wrong()) return true;
+    for (NodeId node = 0; node < world_.size(); ++node) {
+      if (world_.engine(node).clock_is_wrong()) return true;
     }
     return false;
   };
   // All must stay settled until the followers have noticed dead members, and have received all notices.
   constexpr Us settled_for = 6s;
-  Us since = world.now();
-  for (const Us deadline = since + time; world.now() - since < settled_for && since < deadline;) {
-    world.events().run_until(world.now() + 500ms);
-    if (unsettled() || is_any_quarantined() || checker_->disagreement()) since = world.now();
+  Us since = world_.now();
+  for (const Us deadline = since + time; world_.now() - since < settled_for && since < deadline;) {
+    world_.events().run_until(world_.now() + 500ms);
+    if (unsettled() || is_any_quarantined() || checker_.disagreement()) since = world_.now();
   }
-  if (world.now() - since >= settled_for) {
-    follower_users_->check_end();
-  } else if (const auto node = unsettled(); node && !is_any_quarantined() && !checker_->disagreement()) {
-    checker_->fail("Kept", *node, "it finds no member, or its writes are never released");
+  if (world_.now() - since >= settled_for) {
+    follower_users_.check_end();
+  } else if (const auto node = unsettled(); node && !is_any_quarantined() && !checker_.disagreement()) {
+    checker_.fail("Kept", *node, "it finds no member, or its writes are never released");
   }
-  for (NodeId node = world.size(); node < world.size_with_followers(); ++node) world.crash(node);
+  for (NodeId node = world_.size(); node < world_.size_with_followers(); ++node) world_.crash(node);
 }
 
 }  // namespace geolru::sim
