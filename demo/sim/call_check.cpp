@@ -56,17 +56,16 @@ CallCheck check_calls(std::uint64_t seed, std::ostream* out) {
   Random random{~seed};
   for (unsigned i = 0; i < faults.nodes; ++i) world.add(node_spec(faults, i));
   for (NodeId node = 0; node < world.size(); ++node) world.start(node);
-  const auto pass = [&](Us time) { world.events().run_until(world.now() + time); };
 
   nemesis.run();
   users.run();
-  pass(5s);
+  world.pass(5s);
   users.stop();
   nemesis.heal();
-  pass(4s);
+  world.pass(4s);
   const auto restart = [&](NodeId node) {
     world.leave(node);
-    pass(1'001ms);
+    world.pass(1'001ms);
     world.start(node);
     await_whole_regions(world, seed);
   };
@@ -75,21 +74,21 @@ CallCheck check_calls(std::uint64_t seed, std::ostream* out) {
   for (NodeId node = 0; is_full && node < world.size(); ++node) {
     if (std::ranges::count(world.engine(node).owners(), world.store(node).self()) == 0) restart(node);
   }
-  pass(4s);  // Nodes wait for a silent neighbour for up to 3 s.
+  world.pass(4s);  // Nodes wait for a silent neighbour for up to 3 s.
 
   world.happened("the faults are over, and a rolling restart begins");
   users.calm_down();
   users.run();
   for (unsigned i = 0; i < restarts; ++i) {
     const NodeId node = random.below(world.size());
-    pass(200ms);
+    world.pass(200ms);
     if (random.chance(700)) world.begin_drain(node);
-    pass(Us{random.between(0, 200'000)});
+    world.pass(Us{random.between(0, 200'000)});
     restart(node);
   }
-  pass(200ms);
+  world.pass(200ms);
   users.stop();
-  pass(2s);
+  world.pass(2s);
   users.check_end();
   return {transcript.hash(), users.atomic_calls()};
 }

@@ -87,7 +87,7 @@ void Cluster::run_for(Us time) {
   entry_users_.run();
   bystanders_.run();
   follower_users_.run();
-  world_.events().run_until(world_.now() + time);
+  world_.pass(time);
   world_.is_source_down = true;
   users_.stop();
   entry_users_.stop();
@@ -125,7 +125,7 @@ void Cluster::falls_quiet_for(Us time) {
     return stats.values_out_by_anti_entropy + stats.resyncs;
   };
   for (std::uint64_t before = count(), window = 0; window < windows_max; ++window) {
-    world_.events().run_until(world_.now() + time);
+    world_.pass(time);
     const std::uint64_t after = count();
     if (after == before) return;
     before = after;
@@ -135,10 +135,8 @@ void Cluster::falls_quiet_for(Us time) {
 
 void Cluster::ends_calls_within(Us time) {
   for (NodeId node = 0; node < world_.size(); ++node) {
-    for (const Us deadline = world_.now() + time; world_.up(node) && world_.process(node).has_calls();) {
-      if (world_.now() >= deadline) checker_.fail("Kept", node, "a call has not ended");
-      world_.events().run_until(world_.now() + 1s);
-    }
+    if (!world_.await(time, 1s, [&] { return !world_.up(node) || !world_.process(node).has_calls(); }))
+      checker_.fail("Kept", node, "a call has not ended");
   }
 }
 
@@ -198,9 +196,7 @@ void Cluster::loses_and_repairs(unsigned slots) {
       const auto held = world_.store(loss.node).peek(lost.hash);
       return held && held->meta.version() >= lost.version();
     };
-    for (const Us deadline = world_.now() + timeout; world_.now() < deadline && !is_back();)
-      world_.events().run_until(world_.now() + 1s);
-    if (!is_back() && lost.as_of > highest_gc_horizon())
+    if (!world_.await(timeout, 1s, is_back) && lost.as_of > highest_gc_horizon())
       checker_.fail("Audit", loss.node, "a slot that was lost is not found");
   }
 }
@@ -222,7 +218,7 @@ void Cluster::writes_in_real_time() {
     if (!world_.up(from)) continue;
     const std::string key = "soon" + std::to_string(from);
     const Stamp made = world_.set(from, key, faults_.max_ttl);
-    world_.events().run_until(world_.now() + soon);
+    world_.pass(soon);
     for (NodeId to = 0; to < world_.size(); ++to) {
       if (!world_.up(to)) continue;
       const auto held = world_.store(to).peek(world_.hash(key));
@@ -264,13 +260,13 @@ void Cluster::resyncs_beside_erasures() {
   world_.network().set_link_bytes(faults_.link_bytes);
   world_.start(to);
   for (unsigned i = 0; i < erasures; ++i) {
-    world_.events().run_until(world_.now() + 50ms);
+    world_.pass(50ms);
     // Its link is full, and nothing else may be said on it meanwhile.
     if (i == stalls_at) world_.pause(to, world_.now() + 6s);
     world_.erase(from, (i % 4 == 0 ? "e" : "gone") + std::to_string(i / 4));
   }
   world_.network().set_read_rate(to, 0);
-  world_.events().run_until(world_.now() + 5s);
+  world_.pass(5s);
   // Links that each take some hundred kilobytes need a minute or two for all that there is.
   constexpr Us timeout = 300s;
   if (remembers(to) && faults_.max_ttl >= Ms{600'000}) {
@@ -280,12 +276,8 @@ void Cluster::resyncs_beside_erasures() {
 }
 
 void Cluster::check_holds_within(Us time, NodeId node, const std::string& key) {
-  for (const Us deadline = world_.now() + time; !world_.look_up(node, key);) {
-    if (world_.now() >= deadline)
-      checker_.fail("Resync", node,
-                    "it does not come to hold \"" + key + "\", which its peer held all along");
-    world_.events().run_until(world_.now() + 1s);
-  }
+  if (!world_.await(time, 1s, [&] { return world_.look_up(node, key).has_value(); }))
+    checker_.fail("Resync", node, "it does not come to hold \"" + key + "\", which its peer held all along");
 }
 
 void Cluster::writes_with_clocks_apart() {
@@ -301,9 +293,9 @@ void Cluster::writes_with_clocks_apart() {
     const NodeId node = i % 2;
     const Stamp made = world_.set(node, "a" + std::to_string(i), faults_.max_ttl);
     world_.events().after(apart_due(), [this, node, made] { check_covered_in_time(node, made); });
-    world_.events().run_until(world_.now() + pause);
+    world_.pass(pause);
   }
-  world_.events().run_until(world_.now() + apart_due() + pause);
+  world_.pass(apart_due() + pause);
   const std::uint64_t sent = world_.total_stats().records_out - before;
   // Some writes are sent twice, until the first refusal tells the sender how far the clocks are apart.
   if (sent > 2 * writes)
@@ -315,7 +307,6 @@ void Cluster::loads_between_clocks() {
   if (world_.size() != 3 || !faults_.clocks_apart) return;
   constexpr NodeId ahead = 0, between = 1, behind = 2;
   constexpr unsigned keys = 4;
-  const auto pass = [this](Us time) { world_.events().run_until(world_.now() + time); };
   const auto cut = [this](NodeId a, NodeId b) {
     world_.network().cut(a, b);
     world_.network().cut(b, a);
@@ -323,24 +314,24 @@ void Cluster::loads_between_clocks() {
   const Us drift = faults_.max_drift;
   world_.happened("the clocks are apart from here, as far as is admitted");
   cut(ahead, behind);
-  pass(links_last);  // then neither knows the other's clock
+  world_.pass(links_last);  // then neither knows the other's clock
   world_.set_wall(ahead, drift * 9 / 10, 0);
   world_.set_wall(between, Us{0}, 0);
   world_.set_wall(behind, -drift * 9 / 10, 0);
-  pass(4 * drift + 100ms);
+  world_.pass(4 * drift + 100ms);
   // From then on nobody lifts its hybrid clock.
   cut(between, behind);
-  pass(2 * drift);
+  world_.pass(2 * drift);
   world_.set(ahead, "lifts", faults_.max_ttl);
-  pass(2 * way() + 100ms);
+  world_.pass(2 * way() + 100ms);
   for (unsigned i = 0; i < keys; ++i) {
     const std::string key = "b" + std::to_string(i);
     const LoadId load = world_.begin_load(between, key);
-    pass(1ms);
+    world_.pass(1ms);
     world_.set(behind, key, faults_.max_ttl);
     static_cast<void>(world_.finish_load(between, load, faults_.max_ttl));
   }
-  pass(4 * drift);
+  world_.pass(4 * drift);
 }
 
 Us Cluster::way() const {
@@ -358,7 +349,7 @@ void Cluster::await_up_to_date() {
   Us since = world_.now();
   for (const Us deadline = since + drained_within(); world_.now() - since < apart_due();) {
     if (world_.now() >= deadline) checker_.fail("Late", 0, "links do not come to deliver in time");
-    world_.events().run_until(world_.now() + 100ms);
+    world_.pass(100ms);
     if (!is_up_to_date(0) || !is_up_to_date(1)) since = world_.now();
   }
 }

@@ -59,7 +59,7 @@ void Cluster::settles_followers_within(Us time) {
   constexpr Us settled_for = 6s;
   Us since = world_.now();
   for (const Us deadline = since + time; world_.now() - since < settled_for && since < deadline;) {
-    world_.events().run_until(world_.now() + 500ms);
+    world_.pass(500ms);
     if (unsettled() || is_any_quarantined() || checker_.disagreement()) since = world_.now();
   }
   if (world_.now() - since >= settled_for) {

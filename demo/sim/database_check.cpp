@@ -59,20 +59,20 @@ class DatabaseCheck final : public Watcher {
   DatabaseOutcome run() {
     for (NodeId node = 0; node < world_.size(); ++node) use(node);
     nemesis_.run();
-    pass(3s);
+    world_.pass(3s);
     const std::size_t far = 1 + random_.below(faults_.regions - 1);
     world_.happened("a region is cut off, and its replica stops");
     database_.stop_replica(far, world_.now());
     for (std::size_t other = 0; other < faults_.regions; ++other) {
       if (other != far) world_.cut_regions(far, other);
     }
-    pass(Us{random_.between(1'000'000, 12'000'000)});
+    world_.pass(Us{random_.between(1'000'000, 12'000'000)});
     nemesis_.heal();
     for (std::size_t other = 0; other < faults_.regions; ++other) world_.heal_regions(far, other);
     database_.resume_replica(far);
     // Further erases would hide the old rows.
     are_rows_changing_ = random_.chance(300);
-    pass(14s);
+    world_.pass(14s);
     if (values_.empty()) fail(0, "no load was stored");
     return {transcript_.hash(), old_rows_};
   }
@@ -104,7 +104,6 @@ class DatabaseCheck final : public Watcher {
 
   static std::string key_of(std::size_t row) { return "row" + std::to_string(row); }
   static std::string tag_of(std::size_t row) { return "group" + std::to_string(row / rows_per_tag); }
-  void pass(Us time) { world_.events().run_until(world_.now() + time); }
   [[nodiscard]] bool is_running(NodeId node) const { return world_.up(node) && !world_.leaving(node); }
 
   [[noreturn]] void fail(NodeId node, const std::string& what) const {

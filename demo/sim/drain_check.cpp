@@ -6,13 +6,6 @@
 namespace geolru::sim {
 namespace {
 
-bool comes_true(World& world, Us timeout, const std::function<bool()>& holds) {
-  for (const Us deadline = world.now() + timeout; !holds(); world.events().run_until(world.now() + 20ms)) {
-    if (world.now() >= deadline) return false;
-  }
-  return true;
-}
-
 bool is_served_at(World& world, NodeId node, const crdt::Meta& meta) {
   const auto held = world.store(node).peek(meta.hash);
   return held && held->meta.version() >= meta.version() && world.store(node).serves(*held, world.wall(node));
@@ -56,7 +49,7 @@ void check_drain(Cluster& cluster, Us timeout) {
   const Faults& faults = cluster.faults();
   if (cluster.checker().is_any_outvoted()) return;
   for (NodeId node = 0; node < world.size(); ++node) {
-    if (!comes_true(world, timeout, [&] { return world.engine(node).health(world.now_at(node)).warm; }))
+    if (!world.await(timeout, 20ms, [&] { return world.engine(node).health(world.now_at(node)).warm; }))
       cluster.checker().fail("Hand-over", node, "it does not get warm");
   }
   const auto shortages = [&] {
@@ -67,7 +60,7 @@ void check_drain(Cluster& cluster, Us timeout) {
   const std::vector<crdt::Meta> owned = owned_by(world, node, faults);
   const std::uint64_t shortages_before = shortages();
   world.begin_drain(node);
-  if (!comes_true(world, timeout, [&] { return world.engine(node).is_drained(); }))
+  if (!world.await(timeout, 20ms, [&] { return world.engine(node).is_drained(); }))
     cluster.checker().fail("Hand-over", node, "its drain does not end");
   if (shortages() != shortages_before || faults.protocol_5 + faults.large_values != 0) return;
   for (const crdt::Meta& meta : owned) {

@@ -39,7 +39,6 @@ std::uint64_t check_followers(std::uint64_t seed, std::ostream* out) {
   Random random{seed ^ 0xf0110};
   Cluster cluster{calm_fleet(seed, random), out};
   World& world = cluster.world();
-  const auto pass = [&](Us time) { world.events().run_until(world.now() + time); };
   await_whole_regions(world, seed);
   const std::int64_t skew = random.pick({0, 20'000});
   for (NodeId node = 0; node < world.size(); ++node) {
@@ -47,24 +46,24 @@ std::uint64_t check_followers(std::uint64_t seed, std::ostream* out) {
     // One follower is slow, so that confirmations could overtake its notices.
     world.network().set_lag(node, world.size(), 20ms);
   }
-  pass(2s);
+  world.pass(2s);
 
   world.happened("a deploy of the members begins");
   cluster.follower_users().calm_down();
   cluster.follower_users().run();
-  pass(1s);  // The stores fill.
+  world.pass(1s);  // The stores fill.
   for (unsigned i = 0; i < 2; ++i) {
     const NodeId member = random.below(world.size());
-    pass(300ms);
+    world.pass(300ms);
     world.happened(world.name(member) + " restarts");
     world.leave(member);
-    pass(1'001ms);
+    world.pass(1'001ms);
     world.start(member);
-    while (!world.engine(member).health(world.now_at(member)).warm) pass(100ms);
+    while (!world.engine(member).health(world.now_at(member)).warm) world.pass(100ms);
   }
-  pass(Us{random.pick({0, 3'000'000})});  // The followers return to their members.
+  world.pass(Us{random.pick({0, 3'000'000})});  // The followers return to their members.
   cluster.follower_users().stop();
-  pass(3s);
+  world.pass(3s);
   cluster.follower_users().check_end();
   return cluster.transcript_hash();
 }
@@ -82,7 +81,7 @@ double messages_per_confirmed_write(const Fleet& fleet) {
   const auto messages_of = [&](Us time, const std::function<void()>& begin) {
     const std::uint64_t before = world.total_stats().frames_out;
     begin();
-    world.events().run_until(world.now() + time);
+    world.pass(time);
     return static_cast<double>(world.total_stats().frames_out - before);
   };
   messages_of(10s, [] {});

@@ -31,7 +31,7 @@ class Freeze {
 
   std::uint64_t run() {
     for (unsigned i = 0; i < 2 * rounds; ++i) world_.set(0, token(i), lock_ttl);
-    pass(Us{random_.between(700'000, 1'500'000)});
+    world_.pass(Us{random_.between(700'000, 1'500'000)});
     const NodeId frozen = random_.below(world_.size());
     // The frozen node has calls under way too, on the keys that others decide.
     for (unsigned i = rounds; i < 2 * rounds; ++i) {
@@ -43,9 +43,9 @@ class Freeze {
     for (unsigned i = 0; i < rounds; ++i) {
       take_everywhere(token(i));
       add_locks(i);
-      pass(Us{random_.between(0, 400'000)});
+      world_.pass(Us{random_.between(0, 400'000)});
     }
-    pass(length + 5s);
+    world_.pass(length + 5s);
     for (const std::string& key : given_up_) {
       if (is_held(key)) callers_.fail("Late", frozen, key + " was added after its caller had given up");
     }
@@ -54,7 +54,6 @@ class Freeze {
 
  private:
   static std::string token(unsigned number) { return "t" + std::to_string(number); }
-  void pass(Us time) { world_.events().run_until(world_.now() + time); }
 
   bool is_held(const std::string& key) {
     for (NodeId node = 0; node < world_.size(); ++node) {

@@ -143,12 +143,12 @@ void Keepers::stepped(NodeId node) {
 
 void Keepers::check_end() {
   is_stopped_ = true;
-  world_.events().run_until(world_.now() + 1s);
+  world_.pass(1s);
   for (NodeId node = 0; node < world_.size(); ++node) {
     if (world_.region(node) != 0) continue;
     for (const Kept& kept : kept_) kept.kind == Kind::count ? count(node, 0, true) : look_for(node, kept);
   }
-  world_.events().run_until(world_.now() + 1s);
+  world_.pass(1s);
 }
 
 }  // namespace geolru::sim

@@ -21,7 +21,6 @@ std::uint64_t check_late_joiner(const Faults& shape, std::ostream* out) {
   calm.max_ttl = Ms{600'000};
   Cluster cluster{calm, out};
   World& world = cluster.world();
-  const auto pass = [&](Us time) { world.events().run_until(world.now() + time); };
   const Us way = calm.delay_far * (1'000 + calm.jitter_per_mille) / 1'000;
 
   const NodeId joiner = shape.seed / 8 % world.size();
@@ -29,10 +28,10 @@ std::uint64_t check_late_joiner(const Faults& shape, std::ostream* out) {
   world.crash(joiner);
   for (unsigned i = 0; i < values; ++i)
     world.set((joiner + 1) % world.size(), "v" + std::to_string(i), calm.max_ttl, value_bytes);
-  pass(3s + 16 * way);
+  world.pass(3s + 16 * way);
   world.network().set_read_rate(joiner, read_bytes_per_s);
   world.start(joiner);
-  pass(3s + 8 * way);
+  world.pass(3s + 8 * way);
 
   std::vector<std::pair<NodeId, Stamp>> writes;
   for (const gossip::Engine::LinkView& link : world.engine(joiner).links()) {
@@ -41,7 +40,7 @@ std::uint64_t check_late_joiner(const Faults& shape, std::ostream* out) {
         writes.emplace_back(from, world.set(from, "w" + std::to_string(from), calm.max_ttl));
     }
   }
-  pass(way + 1s);
+  world.pass(way + 1s);
   if (writes.empty() || world.engine(joiner).is_ready(world.now_at(joiner)))
     cluster.checker().fail("Overtaking", joiner, "it is not catching up, so nothing was checked");
   for (const auto& [from, stamp] : writes) {

@@ -229,9 +229,7 @@ class Run {
 
   void settle(Report& report) {
     const Us stopped = world_.now();
-    while (checker_.disagreement() && world_.now() < stopped + 60s) {
-      world_.events().run_until(world_.now() + 10ms);
-    }
+    world_.await(60s, 10ms, [this] { return !checker_.disagreement(); });
     report.agreed_after = world_.now() - stopped;
     const auto reasons = checker_.disagreements(1'000);
     report.agreed = reasons.empty();

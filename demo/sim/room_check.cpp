@@ -39,7 +39,7 @@ class RoomCheck {
 
   RoomOutcome run() {
     const Faults& faults = cluster_.faults();
-    pass(3s);
+    world_.pass(3s);
     // Only the first region writes for half of the seeds, so that the other is a standby.
     const std::size_t stride = random_.chance(500) ? faults.regions : 1;
     for (NodeId node = 0; node < world_.size(); node += stride) writers_.push_back(node);
@@ -62,8 +62,6 @@ class RoomCheck {
     std::size_t bytes = 0;
   };
 
-  void pass(Us time) { world_.events().run_until(world_.now() + time); }
-
   void write(const Key& key) {
     world_.set(writers_[random_.below(writers_.size())], key.name, cluster_.faults().max_ttl, key.bytes);
   }
@@ -78,7 +76,7 @@ class RoomCheck {
       used += counts_entries ? 1 : crdt::Block::footprint(key.name.size() + key.bytes) + 16;
       if (used > room) return;
       write(keys_.emplace_back(std::move(key)));
-      pass(1ms);
+      world_.pass(1ms);
     }
   }
 
@@ -91,7 +89,7 @@ class RoomCheck {
         requested.push_back(&keys_[random_.below(keys_.size() / 2 + (round % 2) * keys_.size() / 4)]);
       for (int read = 0; read < 2; ++read) {
         for (NodeId node = 0; node < world_.size(); ++node) world_.get(node, requested[node]->name);
-        pass(3ms);
+        world_.pass(3ms);
       }
       if (round % 8 == 0) write(*requested.front());
     }
@@ -101,12 +99,12 @@ class RoomCheck {
     const unsigned regions = cluster_.faults().regions;
     world_.happened("the first region restarts slowly");
     for (NodeId node = 0; node < world_.size(); node += regions) world_.leave(node);
-    pass(2s);
+    world_.pass(2s);
     for (NodeId node = 0; node < world_.size(); node += regions) {
       world_.start(node);
-      pass(Ms{random_.below(6'000)});
+      world_.pass(Ms{random_.below(6'000)});
     }
-    pass(8s);
+    world_.pass(8s);
   }
 
   [[nodiscard]] bool is_held_in(std::size_t region, const Key& key) {
@@ -117,7 +115,7 @@ class RoomCheck {
   }
 
   void check(const std::string& after) {
-    pass(1s);
+    world_.pass(1s);
     for (std::size_t region = 0; region < world_.regions().size(); ++region) {
       for (const Key& key : keys_) {
         if (!is_held_in(region, key))

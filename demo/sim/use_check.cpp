@@ -58,7 +58,6 @@ UseOutcome check_use(std::uint64_t seed, std::ostream* out) {
   Transcript transcript{world, out};
   Callers callers{world, seed, "keys in use"};
   ResyncChecker resyncs{world, callers};
-  const auto pass = [&](Us time) { world.events().run_until(world.now() + time); };
 
   // The first region begins with three nodes, and the second has one of their joint capacity.
   const NodeId joiners = random.pick({1U, 1U, 2U}), first_region = 3 + joiners;
@@ -69,29 +68,29 @@ UseOutcome check_use(std::uint64_t seed, std::ostream* out) {
     world.add(far);
   }
   for (NodeId node = joiners; node < world.size(); ++node) world.start(node);
-  pass(2s);
+  world.pass(2s);
 
   // No owner replaces its memory in fewer than `3 * entries / copies` new keys.
   Keepers keepers{world, callers, seed, 3 * entries / faults.copies / 10};
   keepers.run(Us{random.pick({2'000, 4'000})});
-  pass(2s);
+  world.pass(2s);
   for (NodeId node = 0; node < joiners; ++node) world.start(node);
   if (random.chance(500)) pause_when_copying(world, 0, Us{random.between(100'000, 800'000)});
   await_whole_regions(world, seed);
-  pass(500ms);
+  world.pass(500ms);
   for (unsigned i = 0; i < restarts; ++i) {
     const NodeId node = random.below(first_region);
     world.happened(world.name(node) + " restarts");
     if (random.chance(500)) {
       world.begin_drain(node);
-      pass(Us{random.between(0, 500'000)});
+      world.pass(Us{random.between(0, 500'000)});
     }
     world.leave(node);
-    pass(1'001ms);
+    world.pass(1'001ms);
     world.start(node);
     await_whole_regions(world, seed);
   }
-  pass(500ms);
+  world.pass(500ms);
   keepers.check_end();
   return {transcript.hash(), keepers.uses()};
 }

@@ -38,7 +38,7 @@ void await_whole_regions(World& world, std::uint64_t seed) {
                       "\n  replay: geolru-sim --seed " +
                           std::to_string(seed));
     }
-    world.events().run_until(world.now() + 50ms);
+    world.pass(50ms);
   }
 }
 

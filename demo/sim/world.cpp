@@ -68,6 +68,13 @@ void World::watch(Watcher& watcher) {
   if (watcher.sees_followers()) follower_watchers_.push_back(&watcher);
 }
 
+bool World::await(Us timeout, Us step, const std::function<bool()>& holds) {
+  for (const Us deadline = now() + timeout; !holds(); pass(step)) {
+    if (now() >= deadline) return false;
+  }
+  return true;
+}
+
 WallMs World::wall_at(Us error) const { return epoch + std::chrono::floor<Ms>(now() + error); }
 
 WallMs World::wall(NodeId id) const {

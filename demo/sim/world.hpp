@@ -141,6 +141,10 @@ class World : private Hosts {
   [[nodiscard]] Us now() const { return events_.now(); }
   [[nodiscard]] EventQueue& events() { return events_; }
   [[nodiscard]] Network& network() { return network_; }
+  /// Runs all that is due within `time`.
+  void pass(Us time) { events_.run_until(now() + time); }
+  /// Lets time pass in `step`s until `holds` returns true. Returns false if that takes longer than `timeout`.
+  bool await(Us timeout, Us step, const std::function<bool()>& holds);
   [[nodiscard]] WallMs true_wall() const { return wall_at(Us{0}); }
   /// The node's own wall time, which follows its system's clock. While it is down: that clock.
   [[nodiscard]] WallMs wall(NodeId node) const;
