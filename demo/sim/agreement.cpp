@@ -7,34 +7,24 @@
 
 namespace geolru::sim {
 
-bool Checker::is_outvoted(Origin origin) const {
-  std::optional<WallMs> own;
-  Ms max_drift{};
+bool Checker::is_outvoted(NodeId node) const {
+  if (!world_.engine(node).clock_is_wrong()) return false;
   std::vector<WallMs> others;
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!world_.up(node)) continue;
-    const bool is_it = world_.store(node).self() == origin;
-    if (is_it && !world_.engine(node).clock_is_wrong()) return false;
-    if (is_it) {
-      own = world_.wall(node);
-      max_drift = world_.store(node).options().max_drift;
-    } else {
-      others.push_back(world_.wall(node));
-    }
+  for (const NodeId other : world_.members_up()) {
+    if (other != node) others.push_back(world_.wall(other));
   }
-  if (!own || others.size() < 2) return false;
+  if (others.size() < 2) return false;
   std::ranges::sort(others);
-  const Ms near = max_drift / 2;
+  const Ms near = world_.store(node).options().max_drift / 2;
   // Of an even number the nearer of the two in the middle.
   const WallMs low = others[(others.size() - 1) / 2], high = others[others.size() / 2];
-  return *own < low - near || *own > high + near;
+  return world_.wall(node) < low - near || world_.wall(node) > high + near;
 }
 
 bool Checker::may_be_outvoted(NodeId node) const {
   const Ms near = world_.store(node).options().max_drift / 2;
   unsigned ahead = 0, behind = 0;
-  for (NodeId other = 0; other < world_.size(); ++other) {
-    if (!world_.up(other)) continue;
+  for (const NodeId other : world_.members_up()) {
     const Ms apart = world_.wall(other) - world_.wall(node);
     if (apart > near) ++ahead;
     if (apart < -near) ++behind;
@@ -43,32 +33,22 @@ bool Checker::may_be_outvoted(NodeId node) const {
 }
 
 bool Checker::is_any_outvoted() const {
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (world_.up(node) && is_outvoted(world_.store(node).self())) return true;
-  }
-  return false;
+  return std::ranges::any_of(world_.members_up(), [this](NodeId node) { return is_outvoted(node); });
 }
 
 bool Checker::is_to_refuse(NodeId node, const Write& write) const {
   const auto& store = world_.store(node);
-  if (!is_outvoted(store.self())) return false;
+  if (!is_outvoted(node)) return false;
   const WallMs admits = world_.wall(node) + store.options().max_drift;
   if (write.stamp.hlc.ms() > admits) return true;
   // The node also refuses a resync with a peer whose GC horizons are too far ahead of its clock.
-  for (NodeId other = 0; other < world_.size(); ++other) {
-    if (!world_.up(other)) continue;
-    for (const auto& [origin, gc_horizon] : world_.store(other).gc_horizons()) {
-      if (gc_horizon.ms() > admits) return true;
-    }
-  }
-  return false;
+  return world_.highest_gc_horizon().ms() > admits;
 }
 
 Checker::Tellers Checker::tellers() const {
   Tellers tellers;
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!world_.up(node)) continue;
-    if (is_outvoted(world_.store(node).self())) {
+  for (const NodeId node : world_.members_up()) {
+    if (is_outvoted(node)) {
       tellers.are_all = false;
     } else {
       tellers.nodes.push_back(node);
@@ -98,7 +78,9 @@ const Write* Checker::newest_told(const Tellers& tellers, KeyId key) const {
 }
 
 std::optional<std::string> Checker::unheard(NodeId node, KeyId key, const Write* newest) const {
-  if (!newest || is_outvoted(newest->stamp.origin) || is_to_refuse(node, *newest)) return std::nullopt;
+  if (!newest || is_to_refuse(node, *newest)) return std::nullopt;
+  if (const auto writer = world_.member_of(newest->stamp.origin); writer && is_outvoted(*writer))
+    return std::nullopt;
   auto& store = world_.store(node);
   const auto held = store.peek(history_.hash(key));
   const std::string where = "node " + world_.name(node) + " key " + history_.name(key) + ": ";
@@ -125,7 +107,7 @@ std::optional<std::string> Checker::unheard(NodeId node, KeyId key, const Write*
 }
 
 std::optional<std::string> Checker::logs_differ(NodeId a, NodeId b) {
-  if (is_outvoted(world_.store(a).self()) || is_outvoted(world_.store(b).self())) return std::nullopt;
+  if (is_outvoted(a) || is_outvoted(b)) return std::nullopt;
   // Two kinds of slots are not compared. Up to the highest GC horizon, one node may have forgotten the write
   // that replaced a slot which the other still has. Near the end of retention, each node drops slots whenever
   // its sweep reaches them.
@@ -187,8 +169,7 @@ std::vector<std::string> Checker::disagreements(std::size_t most) {
   for (std::size_t i = 0; i < history_.keys(); ++i) newest.push_back(newest_told(tellers, KeyId(i)));
   std::vector<std::string> reasons;
   std::optional<NodeId> first;
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!world_.up(node)) continue;
+  for (const NodeId node : world_.members_up()) {
     for (std::size_t i = 0; i < history_.keys() && reasons.size() < most; ++i) {
       if (auto why = unheard(node, KeyId(i), newest[i])) {
         unheard_ = {node, KeyId(i)};

@@ -81,11 +81,9 @@ void Bystanders::confirm(NodeId node, const std::string& key, const Stamp& set) 
 /// Returns whether another running member knows of this one. A member that is merely cut off is known.
 bool Bystanders::is_heard_of(Origin member) const {
   const auto is_it = [&](const gossip::MemberView& view) { return view.origin == member && !view.self; };
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (world_.up(node) && std::ranges::any_of(world_.engine(node).members(world_.now_at(node)), is_it))
-      return true;
-  }
-  return false;
+  return std::ranges::any_of(world_.members_up(), [&](NodeId node) {
+    return std::ranges::any_of(world_.engine(node).members(world_.now_at(node)), is_it);
+  });
 }
 
 void Bystanders::watch(KeyHash hash, const Stamp& stamp) {

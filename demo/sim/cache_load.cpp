@@ -58,7 +58,7 @@ void CacheLoad::next_traced(std::size_t index, Us round_began) {
 }
 
 void CacheLoad::request(NodeId node, const std::string& key, Ms ttl, std::size_t bytes) {
-  if (!world_.up(node) || world_.paused(node)) return;
+  if (!world_.awake(node)) return;
   ttl = std::min(ttl, world_.spec(node).store.max_ttl);
   if (!random_.chance(options_.writes_per_mille)) return get_or_load(node, key, ttl, bytes);
   ++counts_of(node).sets;

@@ -227,24 +227,22 @@ void CallUsers::use_limit(NodeId node) {
 
 void CallUsers::write_confirmed(NodeId node) {
   const std::string key = "w" + std::to_string(random_.below(2));
-  const Confirming confirming{key, world_.set(node, key, call_ttl)};
-  callers_.confirm(node, confirming.write, [this, node, confirming](bool is_everywhere) {
-    if (is_everywhere) check_confirmed(node, confirming);
+  const Stamp write = world_.set(node, key, call_ttl);
+  callers_.confirm(node, write, [this, node, key, write](bool is_everywhere) {
+    if (is_everywhere) check_confirmed(node, key, write);
   });
 }
 
-void CallUsers::check_confirmed(NodeId node, const Confirming& confirming) {
+void CallUsers::check_confirmed(NodeId node, const std::string& key, const Stamp& write) {
   if (!world_.spec(node).dialable)
     return;  // Such a node waits only for the neighbour that relays its writes.
   for (const gossip::Engine::LinkView& link : world_.engine(node).links()) {
-    for (NodeId other = 0; other < world_.size(); ++other) {
-      if (world_.region(other) != world_.region(node) || !world_.up(other)) continue;
-      crdt::Store& store = world_.store(other);
-      if (store.self() != link.origin || !store.get_unused(confirming.key, world_.wall(other))) continue;
-      if (store.peek(world_.hash(confirming.key))->meta.stamp < confirming.write)
-        callers_.fail("Confirmed", other,
-                      "it serves a value that a confirmed write of " + world_.name(node) + " replaced");
-    }
+    const std::optional<NodeId> other = world_.member_of(link.origin);
+    if (!other || world_.region(*other) != world_.region(node)) continue;
+    crdt::Store& store = world_.store(*other);
+    if (store.get_unused(key, world_.wall(*other)) && store.peek(world_.hash(key))->meta.stamp < write)
+      callers_.fail("Confirmed", *other,
+                    "it serves a value that a confirmed write of " + world_.name(node) + " replaced");
   }
 }
 

@@ -56,10 +56,6 @@ class CallUsers final : public Watcher {
     std::string key;
     Stamp set, erase = {};
   };
-  struct Confirming {
-    std::string key;
-    Stamp write;
-  };
 
   void stepped(NodeId node) override;
 
@@ -81,7 +77,7 @@ class CallUsers final : public Watcher {
   void use_session(NodeId node);
   void use_limit(NodeId node);
   void write_confirmed(NodeId node);
-  void check_confirmed(NodeId node, const Confirming& confirming);
+  void check_confirmed(NodeId node, const std::string& key, const Stamp& write);
 
   World& world_;
   Callers callers_;

@@ -25,8 +25,7 @@ class Callers {
 
   /// Returns true if a load balancer would send requests to the node, and its release has atomic calls.
   [[nodiscard]] bool may_call(NodeId node) {
-    return world_.up(node) && !world_.paused(node) && !world_.leaving(node) &&
-           world_.spec(node).protocol >= gossip::protocol_version_of_deciders &&
+    return world_.in_service(node) && world_.spec(node).protocol >= gossip::protocol_version_of_deciders &&
            world_.engine(node).is_ready(world_.now_at(node));
   }
   void call(NodeId node, const crdt::Operation& operation, const gossip::CallTerms& terms, const Then& then) {

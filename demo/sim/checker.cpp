@@ -138,8 +138,7 @@ void Checker::stepped(NodeId node) {
 /// Of all nodes that run, also those that are paused: their faults last. That of a node that is down ended
 /// with it.
 void Checker::note_clock_faults() {
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!world_.up(node)) continue;
+  for (const NodeId node : world_.members_up()) {
     const Ms error = world_.wall(node) - world_.true_wall();
     const Ms tolerance = world_.store(node).options().max_drift / 2;
     if (error > tolerance || error < -tolerance) clock_fault_ = world_.now();
@@ -376,8 +375,7 @@ void Checker::check_all_keys(NodeId node, NodeView& view) {
 }
 
 void Checker::check_everything() {
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!world_.up(node)) continue;
+  for (const NodeId node : world_.members_up()) {
     check_all_keys(node, views_[node]);
     check_invariants(node, views_[node]);
   }
@@ -403,10 +401,8 @@ bool Checker::knows(NodeId node, const Write& write) const {
 }
 
 bool Checker::is_known(const Write& write, std::optional<NodeId> without) const {
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (world_.up(node) && node != without && knows(node, write)) return true;
-  }
-  return false;
+  return std::ranges::any_of(world_.members_up(),
+                             [&](NodeId node) { return node != without && knows(node, write); });
 }
 
 /// A member may make a stub of a follower's repeated set, and forget it in the same step. The history never

@@ -50,9 +50,9 @@ class Checker final : public Watcher {
   [[nodiscard]] std::optional<std::string> disagreement();
   /// Like `disagreement`, but returns up to `most` reasons.
   [[nodiscard]] std::vector<std::string> disagreements(std::size_t most);
-  /// Returns whether the origin's node is correctly quarantined: other nodes agree on a different wall time,
+  /// Returns whether a running node is correctly quarantined: other nodes agree on a different wall time,
   /// so none of them receives its writes.
-  [[nodiscard]] bool is_outvoted(Origin origin) const;
+  [[nodiscard]] bool is_outvoted(NodeId node) const;
   /// Two other clocks lie beyond the limit of an outlier, on one side. That is the least that it takes to be
   /// one.
   [[nodiscard]] bool may_be_outvoted(NodeId node) const;

@@ -140,27 +140,21 @@ void Cluster::ends_calls_within(Us time) {
   }
 }
 
-Hlc Cluster::highest_gc_horizon() {
-  Hlc latest;
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!world_.up(node)) continue;
-    for (const auto& [origin, gc_horizon] : world_.store(node).gc_horizons())
-      latest = std::max(latest, gc_horizon);
-  }
-  return latest;
+std::vector<NodeId> Cluster::quarantined() {
+  std::vector<NodeId> nodes = world_.members_up();
+  std::erase_if(nodes, [this](NodeId node) { return !world_.engine(node).clock_is_wrong(); });
+  return nodes;
 }
 
 /// Slots that audits look at, and will for as long as that, and that somebody else holds as well. A node that
 /// is outvoted neither audits nor is audited.
 std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
-  const Hlc gc_horizon = highest_gc_horizon();
+  const Hlc gc_horizon = world_.highest_gc_horizon();
   const WallMs until = world_.true_wall() + std::chrono::ceil<Ms>(time);
   std::vector<Loss> losses;
-  const auto audits = [&](NodeId node) {
-    return world_.up(node) && !checker_.is_outvoted(world_.store(node).self());
-  };
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!audits(node)) continue;
+  std::vector<NodeId> auditors = world_.members_up();
+  std::erase_if(auditors, [this](NodeId node) { return checker_.is_outvoted(node); });
+  for (const NodeId node : auditors) {
     world_.store(node).for_each([&](const crdt::Outgoing& slot) {
       const bool is_covered =
           slot.meta.stamp.hlc <= crdt::find_stamp(world_.engine(node).watermarks(), slot.meta.stamp.origin);
@@ -169,12 +163,10 @@ std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
     });
   }
   std::erase_if(losses, [&](const Loss& loss) {
-    for (NodeId node = 0; node < world_.size(); ++node) {
-      if (node == loss.node || !audits(node)) continue;
+    return std::ranges::none_of(auditors, [&](NodeId node) {
       const auto held = world_.store(node).peek(loss.slot.meta.hash);
-      if (held && held->meta.version() == loss.slot.meta.version()) return false;
-    }
-    return true;
+      return node != loss.node && held && held->meta.version() == loss.slot.meta.version();
+    });
   });
   return losses;
 }
@@ -196,7 +188,7 @@ void Cluster::loses_and_repairs(unsigned slots) {
       const auto held = world_.store(loss.node).peek(lost.hash);
       return held && held->meta.version() >= lost.version();
     };
-    if (!world_.await(timeout, 1s, is_back) && lost.as_of > highest_gc_horizon())
+    if (!world_.await(timeout, 1s, is_back) && lost.as_of > world_.highest_gc_horizon())
       checker_.fail("Audit", loss.node, "a slot that was lost is not found");
   }
 }
@@ -219,8 +211,7 @@ void Cluster::writes_in_real_time() {
     const std::string key = "soon" + std::to_string(from);
     const Stamp made = world_.set(from, key, faults_.max_ttl);
     world_.pass(soon);
-    for (NodeId to = 0; to < world_.size(); ++to) {
-      if (!world_.up(to)) continue;
+    for (const NodeId to : world_.members_up()) {
       const auto held = world_.store(to).peek(world_.hash(key));
       if (!held || held->meta.stamp.hlc < made.hlc)
         checker_.fail("Real time", to,

@@ -82,6 +82,9 @@ class Cluster {
   /// writes them. The LoadChecker judges the results.
   void loads_between_clocks();
 
+  /// Returns the nodes that are quarantined.
+  [[nodiscard]] std::vector<NodeId> quarantined();
+
   [[nodiscard]] World& world() { return world_; }
   [[nodiscard]] Checker& checker() { return checker_; }
   [[nodiscard]] const LoadChecker& loads() const { return loads_; }
@@ -103,7 +106,6 @@ class Cluster {
     crdt::Outgoing slot;
   };
   [[nodiscard]] std::vector<Loss> slots_to_lose(Us time);
-  [[nodiscard]] Hlc highest_gc_horizon();
   void await_up_to_date();
   [[nodiscard]] bool is_up_to_date(NodeId node);
   [[nodiscard]] Us way() const;

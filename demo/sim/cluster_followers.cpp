@@ -49,22 +49,16 @@ void Cluster::settles_followers_within(Us time) {
     }
     return std::nullopt;
   };
-  const auto is_any_quarantined = [&] {
-    for (NodeId node = 0; node < world_.size(); ++node) {
-      if (world_.engine(node).clock_is_wrong()) return true;
-    }
-    return false;
-  };
   // All must stay settled until the followers have noticed dead members, and have received all notices.
   constexpr Us settled_for = 6s;
   Us since = world_.now();
   for (const Us deadline = since + time; world_.now() - since < settled_for && since < deadline;) {
     world_.pass(500ms);
-    if (unsettled() || is_any_quarantined() || checker_.disagreement()) since = world_.now();
+    if (unsettled() || !quarantined().empty() || checker_.disagreement()) since = world_.now();
   }
   if (world_.now() - since >= settled_for) {
     follower_users_.check_end();
-  } else if (const auto node = unsettled(); node && !is_any_quarantined() && !checker_.disagreement()) {
+  } else if (const auto node = unsettled(); node && quarantined().empty() && !checker_.disagreement()) {
     checker_.fail("Kept", *node, "it finds no member, or its writes are never released");
   }
   for (NodeId node = world_.size(); node < world_.size_with_followers(); ++node) world_.crash(node);

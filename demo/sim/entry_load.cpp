@@ -20,7 +20,7 @@ void EntryLoad::next(NodeId node, std::uint64_t round) {
   const std::uint64_t mean = 1'000'000 / std::clamp(faults_.operations_per_s, 1U, 20U);
   world_.events().after(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, node, round] {
     if (round != round_) return;
-    if (world_.up(node) && !world_.paused(node)) operate(node);
+    if (world_.awake(node)) operate(node);
     next(node, round);
   });
 }

@@ -37,7 +37,7 @@ void FollowerUsers::next(std::uint64_t round) {
   const Us pause = random_.pick({0us, 300us, Us{is_calm_ ? 15ms : 100ms}});
   world_.events().after(pause, [this, round] { next(round); });
   const NodeId node = world_.size() + random_.below(world_.size_with_followers() - world_.size());
-  if (may_call(node)) act(node);
+  if (world_.in_service(node)) act(node);
 }
 
 void FollowerUsers::act(NodeId node) {
@@ -83,7 +83,7 @@ void FollowerUsers::set(NodeId node, const std::string& key, bool is_tagged) {
   const crdt::EntryPlan plan{request.operation.entry, Ms::zero(), faults_.max_ttl, faults_.max_ttl};
   write(node, key, {.hash = world_.hash(key), .id = id, .attributes = std::string{plan.attributes()}},
         request, [=, this](const gossip::Decision& decision) {
-          if (may_call(node) && random_.chance(700)) bystanders_.confirm(node, key, decision.stamp);
+          if (world_.in_service(node) && random_.chance(700)) bystanders_.confirm(node, key, decision.stamp);
         });
 }
 
@@ -121,7 +121,7 @@ const FollowerWrites::Call& FollowerUsers::write(NodeId node, const std::string&
 }
 
 void FollowerUsers::fetch(NodeId node, const std::string& key) {
-  if (!may_call(node)) return;
+  if (!world_.in_service(node)) return;
   world_.process(node).read(
       key, {.reach = Reach::region},
       [=, this, began = world_.now(), floor = processes_[node].known[key]](const crdt::BlockRef& entry) {

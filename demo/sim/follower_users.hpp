@@ -78,9 +78,6 @@ class FollowerUsers final : public Watcher {
   void check_confirmed(NodeId writer, const std::string& key, const Stamp& write);
   void check_holdings(NodeId node);
   [[nodiscard]] bool has_survived(const Call& call) const;
-  [[nodiscard]] bool may_call(NodeId node) const {
-    return world_.up(node) && !world_.paused(node) && !world_.leaving(node);
-  }
   [[nodiscard]] crdt::BlockRef held(NodeId node, const std::string& key) {
     return world_.up(node) ? world_.store(node).get_unused(key, world_.wall(node)) : crdt::BlockRef{};
   }

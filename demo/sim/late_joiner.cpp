@@ -35,10 +35,8 @@ std::uint64_t check_late_joiner(const Faults& shape, std::ostream* out) {
 
   std::vector<std::pair<NodeId, Stamp>> writes;
   for (const gossip::Engine::LinkView& link : world.engine(joiner).links()) {
-    for (NodeId from = 0; from < world.size(); ++from) {
-      if (world.store(from).self() == link.origin)
-        writes.emplace_back(from, world.set(from, "w" + std::to_string(from), calm.max_ttl));
-    }
+    if (const std::optional<NodeId> from = world.member_of(link.origin))
+      writes.emplace_back(*from, world.set(*from, "w" + std::to_string(*from), calm.max_ttl));
   }
   world.pass(way + 1s);
   if (writes.empty() || world.engine(joiner).is_ready(world.now_at(joiner)))

@@ -103,8 +103,8 @@ void LeaseChecker::crashing(NodeId node) {
 std::optional<std::size_t> LeaseChecker::membership(std::size_t region) {
   std::optional<std::vector<Origin>> all;
   std::size_t changes = 0;
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (world_.region(node) != region || !world_.up(node)) continue;
+  for (const NodeId node : world_.members_up()) {
+    if (world_.region(node) != region) continue;
     if (world_.paused(node) || world_.leaving(node)) return std::nullopt;
     auto members = world_.engine(node).owners();
     if (members.empty() || (all && members != *all)) return std::nullopt;

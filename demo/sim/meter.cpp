@@ -75,8 +75,7 @@ void Meter::sample() {
 
 void Meter::healed() {
   crdt::Stamps written;
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!world_.up(node)) continue;
+  for (const NodeId node : world_.members_up()) {
     const Origin self = world_.store(node).self();
     const Hlc last = checker_.history().last_of(self);
     if (!last.is_zero()) crdt::raise_stamp(written, self, last);
@@ -88,8 +87,7 @@ void Meter::healed() {
 
 void Meter::poll_heal(std::size_t index) {
   HealReport& heal = heals_[index];
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!world_.up(node)) continue;
+  for (const NodeId node : world_.members_up()) {
     const crdt::Stamps& watermarks = world_.engine(node).watermarks();
     for (const auto& [origin, written] : known_at_heal_[index]) {
       if (crdt::find_stamp(watermarks, origin) >= written) continue;

@@ -29,7 +29,7 @@ void MirrorChecker::started(NodeId node) {
 
 void MirrorChecker::stepped(NodeId node) {
   Mirror& mirror = mirrors_[node];
-  if (!world_.up(node) || world_.paused(node)) return;
+  if (!world_.awake(node)) return;
   if (std::exchange(mirror.needs_scan, false)) mirror.entries = scan(node);
   if (world_.now() - mirror.compared_at < mirror_compared_every) return;
   mirror.compared_at = world_.now();

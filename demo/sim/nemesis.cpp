@@ -133,13 +133,13 @@ void Nemesis::strand_member() {
 }
 
 void Nemesis::drain_and_stop(NodeId node) {
-  if (!world_.up(node) || world_.paused(node) || world_.leaving(node)) return;
+  if (!world_.in_service(node)) return;
   world_.begin_drain(node);
   later(up_to(Ms{3'000}), [this, node] { stop(node, true); });
 }
 
 void Nemesis::stop(NodeId node, bool politely) {
-  if (!world_.up(node) || world_.paused(node) || world_.leaving(node)) return;
+  if (!world_.in_service(node)) return;
   if (politely) {
     world_.happened(world_.name(node) + " leaves");
     world_.leave(node);
@@ -186,7 +186,7 @@ void Nemesis::step_and_back() {
 }
 
 void Nemesis::freeze_one(NodeId node) {
-  if (!world_.up(node) || world_.paused(node) || world_.leaving(node)) return;
+  if (!world_.in_service(node)) return;
   const Us before = world_.clock_error(node);
   const Us lasts = up_to(faults_.pause_max);
   world_.happened(world_.name(node) + " is frozen, and its clocks with it");
@@ -205,7 +205,7 @@ void Nemesis::delay_one_way() {
 
 void Nemesis::write_many(NodeId node) {
   constexpr unsigned keys = 48;
-  if (!world_.up(node) || world_.paused(node) || world_.leaving(node)) return;
+  if (!world_.in_service(node)) return;
   world_.happened(world_.name(node) + " writes many keys at once");
   for (unsigned i = 0; i < keys; ++i) world_.set(node, "f" + std::to_string(i), faults_.max_ttl);
 }

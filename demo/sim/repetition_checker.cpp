@@ -57,8 +57,8 @@ void RepetitionChecker::delivering(NodeId to, NodeId from, const gossip::Receive
 /// During a resync, a member already heeds the GC horizons of its peer.
 void RepetitionChecker::note_resync(NodeId member) {
   const gossip::Stamps& watermarks = world_.engine(member).watermarks();
-  for (NodeId peer = 0; peer < world_.size(); ++peer) {
-    if (peer == member || !world_.up(peer)) continue;
+  for (const NodeId peer : world_.members_up()) {
+    if (peer == member) continue;
     const gossip::Stamps horizons = world_.store(peer).gc_horizons();
     if (gossip::unsafe_up_to(horizons, watermarks, world_.store(member).self()).is_zero()) continue;
     resync_horizons_[member] = std::max(resync_horizons_[member], gossip::unsafe_up_to(horizons, {}));

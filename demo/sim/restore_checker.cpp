@@ -30,10 +30,8 @@ void RestoreChecker::started(NodeId node) {
 /// Called just before the set of running nodes changes. `without` has only just started.
 void RestoreChecker::note_settled(std::optional<NodeId> without) {
   if (downtimes_.empty()) return;
-  std::vector<NodeId> running;
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (world_.up(node) && node != without) running.push_back(node);
-  }
+  std::vector<NodeId> running = world_.members_up();
+  if (without) std::erase(running, *without);
   const auto is_down = [&](NodeId node) { return !world_.up(node) || node == without; };
   const auto is_known_to_all = [&](NodeId node) {
     return std::ranges::all_of(downtimes_, [&](const auto& each) {

@@ -195,20 +195,9 @@ std::string kind_of(const Outcome& outcome) {
   return line.substr(0, line.find(':'));
 }
 
-/// Returns the nodes that are quarantined.
-std::vector<NodeId> quarantined_in(World& world) {
-  std::vector<NodeId> quarantined;
-  for (NodeId node = 0; node < world.size(); ++node) {
-    if (world.up(node) && world.engine(node).clock_is_wrong()) quarantined.push_back(node);
-  }
-  return quarantined;
-}
-
 std::vector<gossip::EngineStats> stats_by_node(World& world) {
   std::vector<gossip::EngineStats> stats(world.size());
-  for (NodeId node = 0; node < world.size(); ++node) {
-    if (world.up(node)) stats[node] = world.engine(node).stats();
-  }
+  for (const NodeId node : world.members_up()) stats[node] = world.engine(node).stats();
   return stats;
 }
 
@@ -219,8 +208,7 @@ void check_only_outliers_flap(Cluster& cluster, const std::vector<gossip::Engine
   Checker& checker = cluster.checker();
   World& world = cluster.world();
   bool does_any_flap = false;
-  for (NodeId node = 0; node < world.size(); ++node) {
-    if (!world.up(node)) continue;
+  for (const NodeId node : world.members_up()) {
     const gossip::EngineStats stats = world.engine(node).stats();
     if (stats.lives_from_nothing != before[node].lives_from_nothing)
       checker.fail("Agreement", node, "it still begins from nothing, long after the faults");
@@ -228,7 +216,7 @@ void check_only_outliers_flap(Cluster& cluster, const std::vector<gossip::Engine
       does_any_flap = true;
       if (!checker.may_be_outvoted(node))
         checker.fail("Agreement", node, "it keeps falling silent, though no two clocks can outvote it");
-    } else if (world.engine(node).clock_is_wrong() && !checker.is_outvoted(world.store(node).self())) {
+    } else if (world.engine(node).clock_is_wrong() && !checker.is_outvoted(node)) {
       checker.fail("Agreement", node, "it stays silent, though the other clocks do not outvote it");
     }
   }
@@ -253,11 +241,11 @@ bool settle(Cluster& cluster, Us quiet_for) {
     const std::uint64_t upsets_before = upsets();
     if (!cluster.agrees_within(agreement_timeout(faults)))
       cluster.checker().fail("Agreement", 0, "still no agreement: " + cluster.disagreement());
-    const std::vector<NodeId> quarantined = quarantined_in(world);
+    const std::vector<NodeId> quarantined = cluster.quarantined();
     cluster.falls_quiet_for(std::max(quiet_for, Us{faults.gossip_interval} * 6));
     cluster.loses_and_repairs(faults.slots_lost);
     const bool is_excused = quarantined.empty() || cluster.checker().is_any_outvoted();
-    is_at_rest = upsets() == upsets_before && quarantined_in(world) == quarantined && is_excused;
+    is_at_rest = upsets() == upsets_before && cluster.quarantined() == quarantined && is_excused;
   }
   if (!is_at_rest) check_only_outliers_flap(cluster, halfway);
   // Audits may have found a write of a dead member only now, and it is on its way to all.

@@ -62,8 +62,8 @@ void WallChecker::look_at_others(NodeId node) {
 bool WallChecker::agrees_with_all(NodeId node, WallMs wall) const {
   const Ms near = world_.store(node).options().max_drift / 2;
   if (!are_quick_ || world_.engine(node).peers_clock(world_.now_at(node)).peers < 2) return false;
-  for (NodeId other = 0; other < world_.size(); ++other) {
-    if (other == node || !world_.up(other)) continue;
+  for (const NodeId other : world_.members_up()) {
+    if (other == node) continue;
     if (world_.paused_since(other, world_.now() - looks_every) ||
         std::chrono::abs(world_.wall(other) - wall) > near)
       return false;
@@ -107,8 +107,8 @@ bool WallChecker::is_near_another(NodeId node) const {
   const NodeView& view = views_[node];
   const bool has_thawed = world_.now_at(node).steady - view.thawed_at <= known_within;
   const Ms unknown = has_thawed ? std::chrono::floor<Ms>(view.frozen_for) : Ms{0};
-  for (NodeId other = 0; other < world_.size(); ++other) {
-    if (other == node || !world_.up(other)) continue;
+  for (const NodeId other : world_.members_up()) {
+    if (other == node) continue;
     const Ms apart = world_.wall(other) - world_.wall(node);
     // Of one that is frozen now, what it said before counts for a while.
     const Us behind = world_.now() - Us{world_.now_at(other).steady.time_since_epoch()};

@@ -34,7 +34,7 @@ void MixedLoad::next(NodeId node, std::uint64_t round) {
   const std::uint64_t mean = 1'000'000 / std::max(1u, faults_.operations_per_s);
   world_.events().after(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, node, round] {
     if (round != round_) return;
-    if (world_.up(node) && !world_.paused(node)) operate(node);
+    if (world_.awake(node)) operate(node);
     next(node, round);
   });
 }
@@ -75,26 +75,25 @@ void MixedLoad::read(NodeId node, const std::string& key) {
 
 void MixedLoad::herd(NodeId first, const std::string& key) {
   for (NodeId node = 0; node < world_.size(); ++node) {
-    if (world_.region(node) == world_.region(first) && world_.up(node) && !world_.paused(node))
-      loads_.load(node, key);
+    if (world_.region(node) == world_.region(first) && world_.awake(node)) loads_.load(node, key);
   }
 }
 
 void MixedLoad::end_load(NodeId node, LoadId load) {
-  if (!running_ || !world_.up(node) || world_.paused(node)) return world_.give_up_load(node, load);
+  if (!running_ || !world_.awake(node)) return world_.give_up_load(node, load);
   if (!world_.finish_load(node, load, faults_.max_ttl)) ++loads_refused_;
 }
 
 void MixedLoad::race(const std::string& key) {
   const auto write = [this, key] {
     const NodeId node = any_node();
-    if (!running_ || !world_.up(node) || world_.paused(node)) return;
+    if (!running_ || !world_.awake(node)) return;
     if (random_.chance(500)) return world_.erase(node, key);
     world_.set(node, key, faults_.max_ttl);
   };
   const auto load = [this, key] {
     const NodeId node = any_node();
-    if (!running_ || !world_.up(node) || world_.paused(node)) return;
+    if (!running_ || !world_.awake(node)) return;
     const LoadId begun = world_.begin_load(node, key);
     soon([this, node, begun] { end_load(node, begun); });
   };

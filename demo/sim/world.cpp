@@ -1,7 +1,7 @@
 // demo/sim/world.cpp – see world.hpp.
 #include "demo/sim/world.hpp"
 
-#include <array>
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
@@ -138,6 +138,7 @@ void World::start(NodeId id) {
   node.wake_at = Us::max();
   node.leaving = false;
   restore_snapshot(id, options);
+  if (!follows(id) && !up(id)) members_up_.insert(std::ranges::lower_bound(members_up_, id), id);
   node.engine = gossip::Engine::make(options, node.process->store, now_at(id));
   for (Watcher* w : watchers_of(id)) w->started(id);
   events_.after(options_.sweep_every,
@@ -160,6 +161,7 @@ void World::crash(NodeId id, bool peers_learn) {
   for (Watcher* w : watchers_of(id)) w->crashing(id);
   if (leaving(id) && !paused(id)) process(id).close();
   retire(*nodes_[id]);
+  std::erase(members_up_, id);
   network_.host_gone(id, peers_learn);
 }
 
@@ -339,6 +341,19 @@ crdt::BlockRef World::look_up_entry(NodeId id, const std::string& key) {
   for (Watcher* w : watchers_of(id)) w->read(id, key, value);
   for (Watcher* w : watchers_of(id)) w->stepped(id);
   return entry;
+}
+
+std::optional<NodeId> World::member_of(Origin origin) {
+  const auto found = std::ranges::find(members_up_, origin, [this](NodeId id) { return store(id).self(); });
+  return found == members_up_.end() ? std::nullopt : std::optional{*found};
+}
+
+Hlc World::highest_gc_horizon() {
+  Hlc highest;
+  for (const NodeId id : members_up_) {
+    for (const auto& [origin, gc_horizon] : store(id).gc_horizons()) highest = std::max(highest, gc_horizon);
+  }
+  return highest;
 }
 
 Counters World::total_load_counts() const {

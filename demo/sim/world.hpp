@@ -230,6 +230,10 @@ class World : private Hosts {
   [[nodiscard]] std::size_t size_with_followers() const { return nodes_.size(); }
   [[nodiscard]] bool follows(NodeId node) const { return node >= members_; }
   [[nodiscard]] bool up(NodeId node) const { return nodes_[node]->engine != nullptr; }
+  /// Returns the members that are up, in ascending order.
+  [[nodiscard]] const std::vector<NodeId>& members_up() const { return members_up_; }
+  [[nodiscard]] bool awake(NodeId node) const { return up(node) && !paused(node); }
+  [[nodiscard]] bool in_service(NodeId node) const { return awake(node) && !leaving(node); }
   [[nodiscard]] bool leaving(NodeId node) const { return nodes_[node]->leaving; }
   [[nodiscard]] bool has_snapshot(NodeId node) const { return !nodes_[node]->snapshot.empty(); }
   [[nodiscard]] bool was_restored(NodeId node) const { return nodes_[node]->was_restored; }
@@ -248,6 +252,10 @@ class World : private Hosts {
   /// Only while it is up.
   [[nodiscard]] crdt::Store& store(NodeId node) { return process(node).store; }
   [[nodiscard]] gossip::Engine& engine(NodeId node) { return *nodes_[node]->engine; }
+  /// Returns the running member that writes under this origin.
+  [[nodiscard]] std::optional<NodeId> member_of(Origin origin);
+  /// Returns the highest GC horizon of any running member.
+  [[nodiscard]] Hlc highest_gc_horizon();
   [[nodiscard]] KeyHash hash(const std::string& key) const { return crdt::hash_key(key, hash_seed_); }
   [[nodiscard]] std::uint64_t writes() const { return last_write_; }
   /// Of all engines that ever ran here.
@@ -325,6 +333,7 @@ class World : private Hosts {
   Network network_;
   std::vector<std::unique_ptr<Node>> nodes_;
   std::size_t members_ = 0;
+  std::vector<NodeId> members_up_;
   std::vector<Watcher*> watchers_, follower_watchers_;
   std::uint64_t last_write_ = 0;
   std::uint64_t last_load_ = 0;

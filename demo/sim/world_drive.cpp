@@ -20,8 +20,8 @@ std::optional<std::uint32_t> World::incarnation(NodeId id) const {
 std::optional<NodeId> World::find(const Address& address) {
   if (address == balancer_address) {
     std::vector<NodeId> behind;
-    for (NodeId id = 0; id < size(); ++id) {
-      if (nodes_[id]->spec.dialable && up(id)) behind.push_back(id);
+    for (const NodeId id : members_up_) {
+      if (spec(id).dialable) behind.push_back(id);
     }
     if (behind.empty()) return std::nullopt;
     return behind[random_.below(behind.size())];
