@@ -63,12 +63,10 @@ class DatabaseCheck final : public Watcher {
     const std::size_t far = 1 + random_.below(faults_.regions - 1);
     world_.happened("a region is cut off, and its replica stops");
     database_.stop_replica(far, world_.now());
-    for (std::size_t other = 0; other < faults_.regions; ++other) {
-      if (other != far) world_.cut_regions(far, other);
-    }
+    world_.cut_off(far);
     world_.pass(Us{random_.between(1'000'000, 12'000'000)});
     nemesis_.heal();
-    for (std::size_t other = 0; other < faults_.regions; ++other) world_.heal_regions(far, other);
+    world_.reconnect(far);
     database_.resume_replica(far);
     // Further erases would hide the old rows.
     are_rows_changing_ = random_.chance(300);

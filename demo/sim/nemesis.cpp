@@ -86,18 +86,12 @@ void Nemesis::cut(bool both_ways) {
 }
 
 void Nemesis::cut_region() {
-  const std::size_t count = world_.regions().size();
-  const std::size_t cut_off = random_.below(count);
-  const bool both_ways = random_.chance(700);
-  world_.happened("cut off " + world_.regions()[cut_off]);
-  for (std::size_t other = 0; other < count; ++other) {
-    if (other != cut_off) world_.cut_regions(cut_off, other, both_ways);
-  }
-  later(up_to(faults_.cut_max), [this, cut_off, count] {
-    world_.happened("heal " + world_.regions()[cut_off]);
-    for (std::size_t other = 0; other < count; ++other) {
-      if (other != cut_off) world_.heal_regions(cut_off, other);
-    }
+  const std::size_t region = random_.below(world_.regions().size());
+  world_.happened("cut off " + world_.regions()[region]);
+  world_.cut_off(region, random_.chance(700));
+  later(up_to(faults_.cut_max), [this, region] {
+    world_.happened("heal " + world_.regions()[region]);
+    world_.reconnect(region);
   });
 }
 

@@ -147,14 +147,10 @@ class Run {
     const auto region = static_cast<std::size_t>(it - names.begin());
     world_.events().at(5s + cut.from, [this, region] {
       begin_fault("cut off " + plan_.regions[region]);
-      for (std::size_t other = 0; other < plan_.regions.size(); ++other) {
-        if (other != region) world_.cut_regions(region, other);
-      }
+      world_.cut_off(region);
     });
     world_.events().at(5s + cut.to, [this, region] {
-      for (std::size_t other = 0; other < plan_.regions.size(); ++other) {
-        if (other != region) world_.heal_regions(region, other);
-      }
+      world_.reconnect(region);
       end_fault("heal " + plan_.regions[region]);
     });
   }

@@ -222,13 +222,19 @@ void World::set_wall(NodeId id, Us skew, int drift_ppm) {
   for (Watcher* w : watchers_of(id)) w->wall_set(id);
 }
 
-void World::cut_regions(std::size_t a, std::size_t b, bool both_ways) {
+void World::cut_off(std::size_t which, bool both_ways) {
   for (NodeId x = 0; x < nodes_.size(); ++x) {
     for (NodeId y = 0; y < nodes_.size(); ++y) {
-      if (region(x) != a || region(y) != b) continue;
+      if (region(x) != which || region(y) == which) continue;
       network_.cut(x, y);
       if (both_ways) network_.cut(y, x);
     }
+  }
+}
+
+void World::reconnect(std::size_t which) {
+  for (std::size_t other = 0; other < regions().size(); ++other) {
+    if (other != which) heal_regions(which, other);
   }
 }
 

@@ -181,8 +181,9 @@ class World : private Hosts {
   /// Like pause(), but the machine's clocks stand still as well, as in a suspended virtual machine.
   /// Afterwards the system clock is behind, until set_clock() corrects it.
   void freeze(NodeId node, Us until);
-  void cut_regions(std::size_t a, std::size_t b, bool both_ways = true);
-  void heal_regions(std::size_t a, std::size_t b);
+  /// Cuts the ways from a region to all others, and with `both_ways` also the ways back.
+  void cut_off(std::size_t which, bool both_ways = true);
+  void reconnect(std::size_t which);
   void happened(const std::string& what);
   /// Drops `per_mille` of the messages that carry records, but delivers the heartbeats after them. No real
   /// network does that; it tests that the checker notices.
@@ -313,6 +314,7 @@ class World : private Hosts {
   [[nodiscard]] WallMs wall_at(Us error) const;
   [[nodiscard]] gossip::SteadyMs steady(NodeId node) const;
   [[nodiscard]] Frame as_heard(NodeId to, NodeId from, const Frame& frame) const;
+  void heal_regions(std::size_t a, std::size_t b);
   void check_clock(NodeId node);
   void begin_wall(NodeId node);
   void carry_out(NodeId node, gossip::Output& output);

@@ -33,12 +33,12 @@ TEST_CASE("database: no old row outlives its erase, through a cut and other faul
 
 TEST_CASE_METHOD(TwoRegions, "database: a load is backdated to a cut for as long as that lasts", "[sim]") {
   CHECK(backdating() < 1'500ms);
-  world.cut_regions(0, 1);
+  world.cut_off(0);
   pass(400s);
   CHECK(backdating() >= 400s);
   // Verifications do not wait for members that are cut off.
   CHECK(world.wall(0) - world.store(0).heard_before() < 1'500ms);
-  world.heal_regions(0, 1);
+  world.reconnect(0);
   pass(70s);
   CHECK(backdating() < 1'500ms);
 }
