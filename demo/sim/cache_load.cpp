@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "demo/sim/load_call.hpp"
+#include "demo/sim/messages.hpp"
 
 namespace geolru::sim {
 
@@ -96,19 +97,12 @@ void CacheLoad::get_or_load(NodeId node, const std::string& key, Ms ttl, std::si
 
 void CacheLoad::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
   if (received == nullptr || missed_.empty()) return;
-  if (const auto* claim = std::get_if<gossip::ReceivedClaim>(received)) {
-    for (const auto& record : claim->records) note_sender(to, from, record);
-  } else if (const auto* fetched = std::get_if<gossip::ReceivedFetched>(received)) {
-    for (const auto& record : fetched->records) note_sender(to, from, record);
-  } else if (const auto* streamed = std::get_if<gossip::ReceivedRecords>(received)) {
-    for (const auto& record : streamed->records) note_sender(to, from, record);
-  } else if (const auto* chunk = std::get_if<gossip::ReceivedChunk>(received)) {
+  if (const auto* chunk = std::get_if<gossip::ReceivedChunk>(received))
     note_sender(to, from, chunk->wanted.hash);
+  if (!is_one_of<gossip::ReceivedClaim, gossip::ReceivedFetched, gossip::ReceivedRecords>(*received)) return;
+  for (const crdt::Incoming& record : records_of(*received)) {
+    if (record.has_value || record.large_bytes != 0) note_sender(to, from, record.meta.hash);
   }
-}
-
-void CacheLoad::note_sender(NodeId to, NodeId from, const crdt::Incoming& record) {
-  if (record.has_value || record.large_bytes != 0) note_sender(to, from, record.meta.hash);
 }
 
 void CacheLoad::note_sender(NodeId to, NodeId from, KeyHash hash) {

@@ -62,7 +62,6 @@ class CacheLoad final : public Watcher {
   void next_traced(std::size_t index, Us round_began);
   void request(NodeId node, const std::string& key, Ms ttl, std::size_t bytes);
   void get_or_load(NodeId node, const std::string& key, Ms ttl, std::size_t bytes);
-  void note_sender(NodeId to, NodeId from, const crdt::Incoming& record);
   void note_sender(NodeId to, NodeId from, KeyHash hash);
   void count_answer(NodeId node, Us called, const Missed& missed, bool is_first);
   void resize_pool(std::size_t region, std::optional<NodeId> without);

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "demo/sim/messages.hpp"
+
 namespace geolru::sim {
 
 namespace {
@@ -90,13 +92,10 @@ void Checker::delivering(NodeId to, NodeId, const gossip::Received* received, co
   if (!received) return;
   if (const auto* chunk = std::get_if<gossip::ReceivedChunk>(received))
     views_[to].touched.push_back(chunk->wanted.hash);
-  const std::vector<crdt::Incoming>* arrived = nullptr;
-  if (const auto* records = std::get_if<gossip::ReceivedRecords>(received)) arrived = &records->records;
-  if (const auto* fetched = std::get_if<gossip::ReceivedFetched>(received)) arrived = &fetched->records;
-  if (const auto* claim = std::get_if<gossip::ReceivedClaim>(received)) arrived = &claim->records;
-  if (const auto* handover = std::get_if<gossip::ReceivedHandover>(received)) arrived = &handover->records;
-  if (!arrived) return;
-  for (const auto& record : *arrived) views_[to].touched.push_back(record.meta.hash);
+  if (!is_one_of<gossip::ReceivedRecords, gossip::ReceivedFetched, gossip::ReceivedClaim,
+                 gossip::ReceivedHandover>(*received))
+    return;
+  for (const crdt::Incoming& record : records_of(*received)) views_[to].touched.push_back(record.meta.hash);
 }
 
 void Checker::read(NodeId node, const std::string& key, const std::optional<std::string>& value) {

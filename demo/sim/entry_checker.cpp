@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "demo/sim/messages.hpp"
+
 namespace geolru::sim {
 
 namespace {
@@ -23,16 +25,9 @@ bool carries_attributed(const gossip::Received& received, const History& history
   };
   if (const auto* chunk = std::get_if<gossip::ReceivedChunk>(&received))
     return !chunk->bytes.empty() && is_attributed(chunk->wanted.hash, chunk->wanted.version);
-  return std::visit(
-      [&](const auto& message) {
-        if constexpr (requires { message.records; }) {
-          return std::ranges::any_of(message.records, [&](const crdt::Incoming& in) {
-            return (in.has_value || in.large_bytes != 0) && is_attributed(in.meta.hash, in.meta.version());
-          });
-        }
-        return false;
-      },
-      received);
+  return std::ranges::any_of(records_of(received), [&](const crdt::Incoming& in) {
+    return (in.has_value || in.large_bytes != 0) && is_attributed(in.meta.hash, in.meta.version());
+  });
 }
 
 }  // namespace

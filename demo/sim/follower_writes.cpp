@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "gossip/wire/codec.hpp"
+#include "demo/sim/messages.hpp"
 
 namespace geolru::sim {
 
@@ -104,12 +104,11 @@ void FollowerWrites::delivering(NodeId to, NodeId from, const gossip::Received* 
 void FollowerWrites::sending(NodeId from, NodeId to, const Frame& frame) {
   if (!world_.follows(from) && (!errand_ || from != errand_->member || to != errand_->follower)) return;
   const crdt::StoreOptions& options = world_.store(from).options();
-  const auto decoded = gossip::decode(std::span{*frame}.subspan(crdt::limits::frame_header_bytes),
-                                      {options.max_ttl, options.hash_seed});
-  const auto* sent = std::get_if<gossip::Received>(&decoded);
-  if (world_.follows(from)) return note_sent(from, sent);
+  const auto sent = message_in(frame, {options.max_ttl, options.hash_seed});
+  if (!sent) return;
+  if (world_.follows(from)) return note_sent(from, &*sent);
   // A small store may forget a record at once, so the answer is the only sure sign of it.
-  const auto* update = std::get_if<gossip::FollowerUpdate>(sent);
+  const auto* update = std::get_if<gossip::FollowerUpdate>(&*sent);
   if (update == nullptr) return;
   for (const crdt::Meta& notice : update->notices) note_record(notice);
   if (update->record) note_record(update->record->meta);

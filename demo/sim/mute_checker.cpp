@@ -1,7 +1,7 @@
 // demo/sim/mute_checker.cpp – see mute_checker.hpp.
 #include "demo/sim/mute_checker.hpp"
 
-#include "gossip/wire/codec.hpp"
+#include "demo/sim/messages.hpp"
 
 namespace geolru::sim {
 
@@ -9,9 +9,7 @@ void MuteChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   if (asks_.size() <= from) asks_.resize(from + 1);
   // Most messages are none, and decoding them all takes long.
   if (frame->size() > frame_bytes_max || asks_of(from) == asks_[from]) return;
-  const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
-  const auto decoded = gossip::decode(payload, {world_.store(from).options().max_ttl, 0});
-  const auto* received = std::get_if<gossip::Received>(&decoded);
+  const auto received = message_in(frame, {world_.store(from).options().max_ttl, 0});
   if (!received || !std::holds_alternative<gossip::Fetch>(*received)) return;
   const auto [it, is_first] = unanswered_.try_emplace({from, to}, Unanswered{.since = world_.now()});
   Unanswered& asked = it->second;

@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "gossip/wire/codec.hpp"
+#include "demo/sim/messages.hpp"
 
 namespace geolru::sim {
 
@@ -20,32 +20,20 @@ Us time_for(std::size_t bytes, std::size_t bytes_per_s) {
   return bytes_per_s == 0 ? Us{0} : Us{static_cast<std::int64_t>(bytes * 1'000'000 / bytes_per_s)};
 }
 
-/// Returns the frame's message, if the frame exists and the message has this type.
-template <typename Message>
-std::optional<Message> decode_as(const Frame& frame) {
-  if (!frame) return std::nullopt;
-  const auto decoded = gossip::decode(std::span{*frame}.subspan(crdt::limits::frame_header_bytes), {});
-  const auto* received = std::get_if<gossip::Received>(&decoded);
-  const auto* message = received ? std::get_if<Message>(received) : nullptr;
-  return message ? std::optional{*message} : std::nullopt;
-}
-
 /// Returns whether the last frame of a link is a goodbye that reports a timeout.
 bool reports_timeout(const Frame& last) {
-  const auto goodbye = decode_as<gossip::Goodbye>(last);
+  const auto message = last ? message_in(last, {}) : std::nullopt;
+  const auto* goodbye = message ? std::get_if<gossip::Goodbye>(&*message) : nullptr;
   return goodbye && goodbye->reason == gossip::Goodbye::timed_out;
 }
 
 /// Returns how far a message may exceed a full window, because a caller waits for it.
 std::size_t allowance_of(const Frame& frame) {
   using namespace gossip;
-  if (decode_as<Fetch>(frame)) return crdt::limits::link_request_bytes;
-  const Decoded decoded =
-      decode(std::span{*frame}.subspan(crdt::limits::frame_header_bytes), {crdt::Ms::max(), 0});
-  const auto* received = std::get_if<Received>(&decoded);
-  const bool is_of_call = std::get_if<ReceivedDecideRequest>(received) != nullptr ||
-                          std::get_if<ReceivedDecideAnswer>(received) != nullptr ||
-                          std::get_if<Confirmation>(received) != nullptr;
+  const auto message = message_in(frame, {crdt::Ms::max(), 0});
+  if (!message) return 0;
+  if (std::holds_alternative<Fetch>(*message)) return crdt::limits::link_request_bytes;
+  const bool is_of_call = is_one_of<ReceivedDecideRequest, ReceivedDecideAnswer, Confirmation>(*message);
   return is_of_call ? crdt::limits::link_request_bytes / 2 : 0;
 }
 

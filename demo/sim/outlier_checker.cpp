@@ -3,40 +3,29 @@
 
 #include <algorithm>
 
-#include "gossip/wire/codec.hpp"
+#include "demo/sim/messages.hpp"
 
 namespace geolru::sim {
 
 namespace {
 
 /// The latest stamp of an origin that a message tells.
-struct LatestOf {
-  Origin origin{};
-
-  template <typename Message>
-  Hlc operator()(const Message& message) const {
-    if constexpr (requires { message.records.front().meta.stamp; }) {
-      Hlc latest;
-      for (const auto& record : message.records) {
-        if (record.meta.stamp.origin == origin) latest = std::max(latest, record.meta.stamp.hlc);
-      }
-      return latest;
-    } else {
-      return {};
-    }
+Hlc latest_of(Origin origin, const gossip::Received& message) {
+  if (const auto* heartbeat = std::get_if<gossip::Heartbeat>(&message))
+    return crdt::find_stamp(heartbeat->watermarks, origin);
+  if (const auto* digest = std::get_if<gossip::Digest>(&message))
+    return crdt::find_stamp(digest->watermarks, origin);
+  Hlc latest;
+  for (const crdt::Incoming& record : records_of(message)) {
+    if (record.meta.stamp.origin == origin) latest = std::max(latest, record.meta.stamp.hlc);
   }
-  Hlc operator()(const gossip::Heartbeat& heartbeat) const {
-    return crdt::find_stamp(heartbeat.watermarks, origin);
-  }
-  Hlc operator()(const gossip::Digest& digest) const { return crdt::find_stamp(digest.watermarks, origin); }
-  Hlc operator()(const gossip::Members& members) const {
-    Hlc latest;
-    for (const gossip::Member& member : members.members) {
+  if (const auto* members = std::get_if<gossip::Members>(&message)) {
+    for (const gossip::Member& member : members->members) {
       if (member.origin == origin) latest = std::max(latest, member.stamp);
     }
-    return latest;
   }
-};
+  return latest;
+}
 
 }  // namespace
 
@@ -71,10 +60,8 @@ void OutlierChecker::stepped(NodeId node) {
 void OutlierChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   const NodeView& view = views_[from];
   if (!view.last || world_.paused_since(from, *view.since)) return;
-  const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
-  const auto decoded = gossip::decode(payload, {world_.store(from).options().max_ttl, 0});
-  const auto* received = std::get_if<gossip::Received>(&decoded);
-  if (!received || std::visit(LatestOf{view.self}, *received) <= *view.last) return;
+  const auto received = message_in(frame, {world_.store(from).options().max_ttl, 0});
+  if (!received || latest_of(view.self, *received) <= *view.last) return;
   checker_.fail("Outlier: a node whose clock is wrong sends what it stamps", from,
                 "to node " + world_.name(to) + ", " +
                     std::to_string((world_.now() - *view.since).count() / 1'000) +

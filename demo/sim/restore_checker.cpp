@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "gossip/wire/codec.hpp"
+#include "demo/sim/messages.hpp"
 
 namespace geolru::sim {
 
@@ -116,22 +116,16 @@ void RestoreChecker::read(NodeId node, const std::string& key, const std::option
 
 void RestoreChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   const Downtime* downtime = withheld_by(from);
-  const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
-  if (downtime == nullptr || !gossip::carries_registers(payload)) return;
+  if (downtime == nullptr || !gossip::carries_registers(payload_of(frame))) return;
   const crdt::StoreOptions& options = world_.store(from).options();
-  const auto decoded = gossip::decode(payload, {options.max_ttl, options.hash_seed});
-  const auto* received = std::get_if<gossip::Received>(&decoded);
-  const auto check = [&](const auto* message) {
-    if (message == nullptr) return;
-    for (const crdt::Incoming& record : message->records) {
-      const bool vouches = record.has_value || record.is_held || record.large_bytes != 0;
-      if (vouches && record.meta.as_of <= downtime->closed)
-        checker_.fail("Restore: an unconfirmed value is sent or confirmed", from, "to " + world_.name(to));
-    }
-  };
-  check(std::get_if<gossip::ReceivedRecords>(received));
-  check(std::get_if<gossip::ReceivedFetched>(received));
-  check(std::get_if<gossip::ReceivedHandover>(received));
+  const auto sent = message_in(frame, {options.max_ttl, options.hash_seed});
+  if (!sent || !is_one_of<gossip::ReceivedRecords, gossip::ReceivedFetched, gossip::ReceivedHandover>(*sent))
+    return;
+  for (const crdt::Incoming& record : records_of(*sent)) {
+    const bool vouches = record.has_value || record.is_held || record.large_bytes != 0;
+    if (vouches && record.meta.as_of <= downtime->closed)
+      checker_.fail("Restore: an unconfirmed value is sent or confirmed", from, "to " + world_.name(to));
+  }
 }
 
 }  // namespace geolru::sim

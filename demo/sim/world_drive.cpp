@@ -1,8 +1,8 @@
 // demo/sim/world_drive.cpp – how a World drives its engines: inputs in, outputs carried out, timers.
 #include <algorithm>
 
+#include "demo/sim/messages.hpp"
 #include "demo/sim/world.hpp"
-#include "gossip/wire/codec.hpp"
 
 namespace geolru::sim {
 
@@ -58,7 +58,7 @@ void World::heard(NodeId id, LinkId link) {
 void World::receive(NodeId id, NodeId from, LinkId link, const Frame& sent_frame) {
   Node& node = *nodes_[id];
   const Frame frame = as_heard(id, from, sent_frame);
-  const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
+  const auto payload = payload_of(frame);
   std::optional<gossip::Decoded> decoded;
   const bool is_read = std::ranges::any_of(watchers_, [](const Watcher* w) { return w->reads_all(); });
   if (is_read || follows(id) || follows(from) || gossip::carries_registers(payload))

@@ -1,6 +1,6 @@
 // demo/sim/world_entries.cpp – a World's writes with attributes, and its nodes of older protocols.
+#include "demo/sim/messages.hpp"
 #include "demo/sim/world.hpp"
-#include "gossip/wire/codec.hpp"
 
 namespace geolru::sim {
 
@@ -58,10 +58,9 @@ void World::finish_entry_load(NodeId id, LoadId ended, Ms ttl, const crdt::Entry
 Frame World::as_heard(NodeId to, NodeId from, const Frame& frame) const {
   const std::uint32_t protocol = std::min(spec(to).protocol, spec(from).protocol);
   if (protocol == gossip::protocol_version) return frame;
-  const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
-  if (gossip::carries_registers(payload)) return frame;
-  gossip::Decoded decoded = gossip::decode(payload, {spec(to).store.max_ttl, hash_seed_});
-  auto* const hello = std::get_if<gossip::Hello>(std::get_if<gossip::Received>(&decoded));
+  if (gossip::carries_registers(payload_of(frame))) return frame;
+  auto message = message_in(frame, {spec(to).store.max_ttl, hash_seed_});
+  auto* const hello = message ? std::get_if<gossip::Hello>(&*message) : nullptr;
   if (hello == nullptr) return frame;
   hello->version = std::max(protocol, hello->version_lowest);
   return gossip::encode(*hello);
