@@ -44,14 +44,11 @@ const char* Bystanders::name(std::size_t fate) {
 
 Bystanders::Bystanders(World& world, const Checker& checker, Callers& callers,
                        const FollowerWrites& followers, const Faults& faults)
-    : world_{world},
-      checker_{checker},
+    : RuleChecker{world, checker},
       callers_{callers},
       followers_{followers},
       faults_{faults},
-      random_{faults.seed ^ 0xb157a2de} {
-  world_.watch(*this);
-}
+      random_{faults.seed ^ 0xb157a2de} {}
 
 // -- Becoming a bystander ----------------------------------------------------------------------------
 

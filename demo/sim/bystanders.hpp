@@ -20,7 +20,7 @@
 
 namespace geolru::sim {
 
-class Bystanders final : public Watcher {
+class Bystanders final : public RuleChecker {
  public:
   /// How the watch of a bystander ends. The fates from `erased` on are the excuses.
   enum Fate : std::size_t {
@@ -95,8 +95,6 @@ class Bystanders final : public Watcher {
   void end_if(const std::function<bool(Watch&)>& ends);
   bool end(Fate fate) { return ++counts_[fate] != 0; }
 
-  World& world_;
-  const Checker& checker_;
   Callers& callers_;
   const FollowerWrites& followers_;
   const Faults faults_;

@@ -140,4 +140,16 @@ class Checker final : public Watcher {
   Us clock_fault_{-1h};  // when some node's wall time was last off by more than half of the drift
 };
 
+/// The base of the watchers that check further rules of the members. They read the Checker's history, and
+/// report a violation through it.
+class RuleChecker : public Watcher {
+ public:
+  RuleChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} { world.watch(*this); }
+  [[nodiscard]] bool sees_followers() const final { return false; }
+
+ protected:
+  World& world_;
+  const Checker& checker_;
+};
+
 }  // namespace geolru::sim

@@ -18,11 +18,9 @@
 
 namespace geolru::sim {
 
-class EntryChecker final : public Watcher {
+class EntryChecker final : public RuleChecker {
  public:
-  EntryChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} {
-    world_.watch(*this);
-  }
+  using RuleChecker::RuleChecker;
 
   void wrote(NodeId node, const Write& write) override;
   void read(NodeId node, const std::string& key, const std::optional<std::string>& value) override;
@@ -39,8 +37,6 @@ class EntryChecker final : public Watcher {
   /// Returns the newest write of this hash that the node holds, or that its watermarks cover.
   [[nodiscard]] const Write* newest_known(NodeId node, KeyHash hash) const;
 
-  World& world_;
-  const Checker& checker_;
   bool has_attributes_ = false;  // Until the first write with attributes, there is nothing to check.
   std::vector<Us> checked_at_;   // When all slots of each node were last checked.
 };

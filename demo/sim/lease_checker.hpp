@@ -11,17 +11,14 @@
 #include <vector>
 
 #include "demo/sim/checker.hpp"
-#include "demo/sim/world.hpp"
 
 namespace geolru::sim {
 
-class LeaseChecker final : public Watcher {
+class LeaseChecker final : public RuleChecker {
  public:
   /// `is_prompt`: messages within a region take 20 ms at most. Only then can the region count as healthy.
   LeaseChecker(World& world, const Checker& checker, bool is_prompt)
-      : world_{world}, checker_{checker}, is_prompt_{is_prompt}, waits_(0) {
-    world_.watch(*this);
-  }
+      : RuleChecker{world, checker}, is_prompt_{is_prompt} {}
 
   void claims(NodeId node, KeyHash hash, gossip::ClaimId id) override;
   void claimed(NodeId node, const gossip::Claimed& claimed) override;
@@ -64,8 +61,6 @@ class LeaseChecker final : public Watcher {
   static constexpr Ms overlap_min{100};
   const Ms load_wait = gossip::EngineOptions{}.load_wait;
 
-  World& world_;
-  const Checker& checker_;
   const bool is_prompt_;
   std::vector<std::deque<Wait>> waits_;                       // by node, in the order of time
   std::map<std::pair<std::size_t, KeyHash>, Leases> leases_;  // by region and key

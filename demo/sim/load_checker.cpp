@@ -14,11 +14,6 @@ constexpr Us remembered{25'000'000};
 
 }  // namespace
 
-LoadChecker::LoadChecker(World& world, const Checker& checker, Ms max_drift)
-    : world_{world}, checker_{checker}, max_drift_{max_drift} {
-  world_.watch(*this);
-}
-
 void LoadChecker::started(NodeId node) {
   if (nodes_.size() <= node) nodes_.resize(node + 1);
   note_step(node);  // it begins at its system's clock, which it may not have followed before

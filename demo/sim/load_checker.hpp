@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "demo/sim/checker.hpp"
-#include "demo/sim/world.hpp"
 
 namespace geolru::sim {
 
@@ -20,9 +19,10 @@ namespace geolru::sim {
 /// writes, and of that of the node that serves it: other clocks may lift theirs, and must not matter. It may
 /// not do so at all where the write had come to the loading node before the load ended, whatever the clocks
 /// say.
-class LoadChecker final : public Watcher {
+class LoadChecker final : public RuleChecker {
  public:
-  LoadChecker(World& world, const Checker& checker, Ms max_drift);
+  LoadChecker(World& world, const Checker& checker, Ms max_drift)
+      : RuleChecker{world, checker}, max_drift_{max_drift} {}
 
   void wrote(NodeId node, const Write& write) override;
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
@@ -79,8 +79,6 @@ class LoadChecker final : public Watcher {
   /// Of wall times, which have milliseconds.
   static constexpr Us rounding{3'000};
 
-  World& world_;
-  const Checker& checker_;
   const Ms max_drift_;
   /// Since when two clocks are within what is admitted, and neither was set; absent: always.
   std::map<std::pair<NodeId, NodeId>, Us> fit_since_;

@@ -6,18 +6,15 @@
 #include <map>
 
 #include "demo/sim/checker.hpp"
-#include "demo/sim/world.hpp"
 
 namespace geolru::sim {
 
 /// Each node has a mirror that scans at the start and after a clear or an overrun, and otherwise only follows
 /// the events. The mirror must hold every entry that a read would hit, in the same version. It may hold an
 /// entry that reads miss only for the few seconds in which a sweep finds that entry.
-class MirrorChecker final : public Watcher {
+class MirrorChecker final : public RuleChecker {
  public:
-  MirrorChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} {
-    world_.watch(*this);
-  }
+  using RuleChecker::RuleChecker;
 
   void started(NodeId node) override;
   void stepped(NodeId node) override;
@@ -42,8 +39,6 @@ class MirrorChecker final : public Watcher {
   [[nodiscard]] Entries scan(NodeId node);
   void compare(NodeId node, Entries& mirrored);
 
-  World& world_;
-  const Checker& checker_;
   std::map<NodeId, Mirror> mirrors_;
 };
 

@@ -7,17 +7,14 @@
 #include <vector>
 
 #include "demo/sim/checker.hpp"
-#include "demo/sim/world.hpp"
 
 namespace geolru::sim {
 
 /// Counts the fetches that one node sends another after the first that went unanswered was due, with no byte
 /// from the other in between.
-class MuteChecker final : public Watcher {
+class MuteChecker final : public RuleChecker {
  public:
-  MuteChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} {
-    world_.watch(*this);
-  }
+  using RuleChecker::RuleChecker;
 
   void sending(NodeId from, NodeId to, const Frame& frame) override;
   void delivering(NodeId to, NodeId from, const gossip::Received*, const Frame&) override {
@@ -48,8 +45,6 @@ class MuteChecker final : public Watcher {
   /// A fetch of one key is smaller.
   static constexpr std::size_t frame_bytes_max = 512;
 
-  World& world_;
-  const Checker& checker_;
   std::map<std::pair<NodeId, NodeId>, Unanswered> unanswered_;  // by who asks, and whom
   std::vector<std::uint64_t> asks_;                             // by node: when it was last looked at
 };

@@ -6,16 +6,13 @@
 #include <vector>
 
 #include "demo/sim/checker.hpp"
-#include "demo/sim/world.hpp"
 
 namespace geolru::sim {
 
 /// Goes by what the node has measured of its peers' clocks, and not by what it makes of that.
-class OutlierChecker final : public Watcher {
+class OutlierChecker final : public RuleChecker {
  public:
-  OutlierChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} {
-    world_.watch(*this);
-  }
+  using RuleChecker::RuleChecker;
 
   void started(NodeId node) override;
   void stepped(NodeId node) override;
@@ -36,8 +33,6 @@ class OutlierChecker final : public Watcher {
   /// Shorter than the time that a node stays quarantined after its clock is correct again.
   static constexpr Us looks_every{100'000};
 
-  World& world_;
-  const Checker& checker_;
   std::vector<NodeView> views_;
 };
 

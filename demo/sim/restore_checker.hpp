@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "demo/sim/checker.hpp"
-#include "demo/sim/world.hpp"
 
 namespace geolru::sim {
 
@@ -16,11 +15,9 @@ namespace geolru::sim {
 /// node must never serve a restored value that a settled write replaced. Until it is confirmed, it must not
 /// serve, send or confirm any restored value. Nor may it withhold values without need: once it follows a peer
 /// that ran throughout its latest downtime, it must serve all that it served when it closed.
-class RestoreChecker final : public Watcher {
+class RestoreChecker final : public RuleChecker {
  public:
-  RestoreChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} {
-    world_.watch(*this);
-  }
+  using RuleChecker::RuleChecker;
 
   void saved(NodeId node, const gossip::SavedState& state) override;
   void crashing(NodeId node) override;
@@ -47,8 +44,6 @@ class RestoreChecker final : public Watcher {
   void check_need(NodeId node, Downtime& downtime);
   [[nodiscard]] const Downtime* withheld_by(NodeId node) const;
 
-  World& world_;
-  const Checker& checker_;
   std::map<NodeId, std::vector<Downtime>> downtimes_;  // Oldest first, and never empty.
   std::uint64_t confirmations_ = 0;
 };

@@ -7,17 +7,14 @@
 #include <vector>
 
 #include "demo/sim/checker.hpp"
-#include "demo/sim/world.hpp"
 
 namespace geolru::sim {
 
-class WallChecker final : public Watcher {
+class WallChecker final : public RuleChecker {
  public:
   /// Where messages are quick, a node knows the clocks of its peers well.
   WallChecker(World& world, const Checker& checker, bool are_quick)
-      : world_{world}, checker_{checker}, are_quick_{are_quick} {
-    world_.watch(*this);
-  }
+      : RuleChecker{world, checker}, are_quick_{are_quick} {}
 
   void started(NodeId node) override { wall_set(node); }
   void crashing(NodeId node) override { wall_set(node); }
@@ -72,8 +69,6 @@ class WallChecker final : public Watcher {
   /// Of wake-ups.
   static constexpr Ms late_most{500};
 
-  World& world_;
-  const Checker& checker_;
   const bool are_quick_;
   std::vector<NodeView> views_;
   std::vector<Past> past_;
