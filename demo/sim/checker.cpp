@@ -258,10 +258,7 @@ void Checker::check_watermarks(NodeId node, NodeView& view) {
   for (const auto& [origin, up_to] : engine.watermarks_since(view.revision)) {
     const Hlc after = crdt::find_stamp(view.watermarks, origin);
     if (up_to <= after) continue;
-    history_.between(origin, after, up_to, [&](KeyId key) {
-      const KeyHash hash = history_.hash(key);
-      view.touched.push_back(hash);
-    });
+    history_.between(origin, after, up_to, [&](KeyId key) { view.touched.push_back(history_.hash(key)); });
     crdt::raise_stamp(view.watermarks, origin, up_to);
   }
   view.revision = revision;
@@ -326,9 +323,10 @@ void Checker::check_bounds(NodeId node, const crdt::StoreStats& stats) const {
   const auto& store = world_.store(node);
   const auto& options = store.options();
   const std::size_t shards = store.shard_count();
-  if (options.capacity_entries != 0 && stats.live > options.capacity_entries) {
-    fail("Bounded: too many entries", node, std::to_string(stats.live));
-  }
+  const auto check = [&](const char* rule, std::uint64_t value, std::uint64_t limit) {
+    if (value > limit) fail(rule, node, std::to_string(value));
+  };
+  if (options.capacity_entries != 0) check("Bounded: too many entries", stats.live, options.capacity_entries);
   if (stats.reserve_bytes > options.reserve_bytes) {
     fail("Bounded: the reserve exceeds its limit", node,
          std::to_string(stats.reserve_bytes) + " of " + std::to_string(options.reserve_bytes));
@@ -337,29 +335,18 @@ void Checker::check_bounds(NodeId node, const crdt::StoreStats& stats) const {
   // A shard forgets a part of its stubs at once. It takes these out of a few buckets with each call that
   // makes new ones, which are at most as many before it is through.
   const std::size_t stubs_max = options.stub_slots.value_or(0) + stats.reserve_bytes / reserve_bytes_per_stub;
-  if (options.stub_slots && old_stubs_go &&
-      stats.stubs > stubs_max + stubs_max / stubs_sifted_share + shards) {
-    fail("Bounded: too many stubs", node, std::to_string(stats.stubs));
-  }
+  if (options.stub_slots && old_stubs_go)
+    check("Bounded: too many stubs", stats.stubs, stubs_max + stubs_max / stubs_sifted_share + shards);
   if (old_stubs_go && stats.bytes > options.capacity_bytes) {
     fail("Bounded: too many bytes", node,
          std::to_string(stats.bytes) + " of " + std::to_string(options.capacity_bytes));
   }
   const Network& network = world_.network();
-  if (network.unsent_max() > limits::link_unsent_bytes_max) {
-    fail("Bounded: a link was given more than its window", node, std::to_string(network.unsent_max()));
-  }
-  if (network.overfill_max() > overfill_most) {
-    fail("Bounded: a link was given more though its window was full", node,
-         std::to_string(network.overfill_max()));
-  }
-  if (network.false_timeouts() != 0) {
-    fail("Liveness: links were given up over which bytes came", node,
-         std::to_string(network.false_timeouts()));
-  }
-  if (network.frame_max() > frame_most) {
-    fail("Bounded: a message keeps others waiting for long", node, std::to_string(network.frame_max()));
-  }
+  check("Bounded: a link was given more than its window", network.unsent_max(),
+        limits::link_unsent_bytes_max);
+  check("Bounded: a link was given more though its window was full", network.overfill_max(), overfill_most);
+  check("Liveness: links were given up over which bytes came", network.false_timeouts(), 0);
+  check("Bounded: a message keeps others waiting for long", network.frame_max(), frame_most);
 }
 
 void Checker::check_invariants(NodeId node, NodeView& view) {

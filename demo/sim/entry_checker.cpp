@@ -2,6 +2,7 @@
 #include "demo/sim/entry_checker.hpp"
 
 #include <algorithm>
+#include <vector>
 
 #include "demo/sim/messages.hpp"
 
@@ -60,7 +61,6 @@ void EntryChecker::delivering(NodeId to, NodeId from, const gossip::Received* re
 }
 
 void EntryChecker::stepped(NodeId node) {
-  checked_at_.resize(world_.size());
   if (!has_attributes_ || world_.now() - checked_at_[node] < entries_checked_every) return;
   checked_at_[node] = world_.now();
   std::vector<crdt::Outgoing> values;

@@ -10,9 +10,9 @@
 //   Protocol 5  A node of protocol 5 receives no value with attributes.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "demo/sim/checker.hpp"
 
@@ -37,8 +37,8 @@ class EntryChecker final : public RuleChecker {
   /// Returns the newest write of this hash that the node holds, or that its watermarks cover.
   [[nodiscard]] const Write* newest_known(NodeId node, KeyHash hash) const;
 
-  bool has_attributes_ = false;  // Until the first write with attributes, there is nothing to check.
-  std::vector<Us> checked_at_;   // When all slots of each node were last checked.
+  bool has_attributes_ = false;      // Until the first write with attributes, there is nothing to check.
+  std::map<NodeId, Us> checked_at_;  // When all slots of each node were last checked.
 };
 
 }  // namespace geolru::sim

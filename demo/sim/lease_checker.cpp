@@ -14,7 +14,6 @@ std::optional<std::string> loaded_bytes(const crdt::BlockRef& value) {
 }  // namespace
 
 void LeaseChecker::claims(NodeId node, KeyHash hash, gossip::ClaimId id) {
-  if (waits_.size() <= node) waits_.resize(node + 1);
   waits_[node].push_back({.hash = hash,
                           .id = id,
                           .since = world_.now_at(node).steady,
@@ -23,7 +22,6 @@ void LeaseChecker::claims(NodeId node, KeyHash hash, gossip::ClaimId id) {
 }
 
 void LeaseChecker::claimed(NodeId node, const gossip::Claimed& claimed) {
-  if (waits_.size() <= node) return;
   const auto found = std::ranges::find(waits_[node], claimed.id, &Wait::id);
   if (found == waits_[node].end()) return;
   Wait wait = *found;
@@ -57,7 +55,7 @@ void LeaseChecker::check_shared(NodeId node, const Wait& wait, const crdt::Block
 
 void LeaseChecker::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id,
                               const gossip::LoadResult& result) {
-  if (node < waits_.size()) std::erase_if(waits_[node], [&](const Wait& wait) { return wait.id == id; });
+  std::erase_if(waits_[node], [&](const Wait& wait) { return wait.id == id; });
   Leases& leases = leases_of(node, hash);
   const auto holder = std::ranges::find(leases.holders, id, &Holder::id);
   if (holder == leases.holders.end()) return;
@@ -73,16 +71,16 @@ void LeaseChecker::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id,
 
 /// Counts a load that ends now for the claims that have waited for it.
 void LeaseChecker::count_load(const Holder& holder, KeyHash hash) {
-  for (NodeId node = 0; node < waits_.size(); ++node) {
+  for (auto& [node, waits] : waits_) {
     if (world_.region(node) != world_.region(holder.node)) continue;
-    for (Wait& wait : waits_[node]) {
+    for (Wait& wait : waits) {
       if (wait.hash == hash && world_.now() - std::max(wait.at, holder.since) > Us{overlap_min}) ++wait.loads;
     }
   }
 }
 
 void LeaseChecker::stepped(NodeId node) {
-  if (waits_.size() <= node || waits_[node].empty()) return;
+  if (waits_[node].empty()) return;
   const Wait& first = waits_[node].front();
   const Ms waited = world_.now_at(node).steady - first.since;
   if (waited <= load_wait + late_most) return;
@@ -95,7 +93,7 @@ void LeaseChecker::stepped(NodeId node) {
 }
 
 void LeaseChecker::crashing(NodeId node) {
-  if (waits_.size() > node) waits_[node].clear();
+  waits_.erase(node);
   for (auto& [key, leases] : leases_)
     std::erase_if(leases.holders, [&](const Holder& holder) { return holder.node == node; });
 }

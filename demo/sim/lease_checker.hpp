@@ -62,7 +62,7 @@ class LeaseChecker final : public RuleChecker {
   const Ms load_wait = gossip::EngineOptions{}.load_wait;
 
   const bool is_prompt_;
-  std::vector<std::deque<Wait>> waits_;                       // by node, in the order of time
+  std::map<NodeId, std::deque<Wait>> waits_;                  // by node, in the order of time
   std::map<std::pair<std::size_t, KeyHash>, Leases> leases_;  // by region and key
 };
 

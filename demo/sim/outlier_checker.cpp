@@ -29,11 +29,6 @@ Hlc latest_of(Origin origin, const gossip::Received& message) {
 
 }  // namespace
 
-void OutlierChecker::started(NodeId node) {
-  if (views_.size() <= node) views_.resize(node + 1);
-  views_[node] = {};
-}
-
 /// Of an even number of peers the two in the middle are off as far as the median of all is, this node
 /// included.
 bool OutlierChecker::is_outlier(NodeId node) const {

@@ -2,8 +2,8 @@
 // later than the last before. Serialised.
 #pragma once
 
+#include <map>
 #include <optional>
-#include <vector>
 
 #include "demo/sim/checker.hpp"
 
@@ -14,7 +14,7 @@ class OutlierChecker final : public RuleChecker {
  public:
   using RuleChecker::RuleChecker;
 
-  void started(NodeId node) override;
+  void started(NodeId node) override { views_[node] = {}; }
   void stepped(NodeId node) override;
   void sending(NodeId from, NodeId to, const Frame& frame) override;
 
@@ -33,7 +33,7 @@ class OutlierChecker final : public RuleChecker {
   /// Shorter than the time that a node stays quarantined after its clock is correct again.
   static constexpr Us looks_every{100'000};
 
-  std::vector<NodeView> views_;
+  std::map<NodeId, NodeView> views_;
 };
 
 }  // namespace geolru::sim
