@@ -53,12 +53,12 @@ Bystanders::Bystanders(World& world, const Checker& checker, Callers& callers,
 // -- Becoming a bystander ----------------------------------------------------------------------------
 
 void Bystanders::run() {
-  if (faults_.bystanders != 0) use(++round_);
+  timers_.cancel();
+  if (faults_.bystanders != 0) use();
 }
 
-void Bystanders::use(std::uint64_t round) {
-  if (round != round_) return;
-  world_.events().after(Us{random_.between(1, 500'000)}, [this, round] { use(round); });
+void Bystanders::use() {
+  timers_.after(Us{random_.between(1, 500'000)}, [this] { use(); });
   const NodeId node = random_.below(world_.size());
   const std::string key = Faults::bystander_key(random_.below(faults_.bystanders));
   if (!callers_.may_call(node)) return;

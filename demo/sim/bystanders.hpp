@@ -45,7 +45,7 @@ class Bystanders final : public RuleChecker {
 
   /// Starts the members' users, who set, confirm and read the keys that no follower writes.
   void run();
-  void stop() { ++round_; }
+  void stop() { timers_.cancel(); }
   /// Confirms a set on the node that made it, and watches the key if that succeeds.
   void confirm(NodeId node, const std::string& key, const Stamp& set);
   /// Called when the cluster has healed and agrees. Ends all watches.
@@ -79,7 +79,7 @@ class Bystanders final : public RuleChecker {
   void lost_slot(NodeId node) override;
 
   [[nodiscard]] bool is_heard_of(Origin member) const;
-  void use(std::uint64_t round);
+  void use();
   void watch(KeyHash hash, const Stamp& stamp);
   [[nodiscard]] Fate fate_by(const Write& record, const Write& set) const;
   [[nodiscard]] std::optional<Fate> fate_by(const FollowerWrites::Call& call, const Write& record,
@@ -99,7 +99,7 @@ class Bystanders final : public RuleChecker {
   const FollowerWrites& followers_;
   const Faults faults_;
   Random random_;
-  std::uint64_t round_ = 0;
+  Timers timers_{world_.events()};
   std::map<KeyHash, Watch> watches_;
   std::map<NodeId, View> views_;
   std::map<NodeId, std::uint64_t> stubs_dropped_;  // As of the last note_forgetting().

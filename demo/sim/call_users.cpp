@@ -26,8 +26,13 @@ CallUsers::CallUsers(World& world, std::uint64_t seed, std::optional<std::uint64
 }
 
 void CallUsers::run() {
-  ++round_;
-  for (NodeId node = 0; node < world_.size(); ++node) next(node, round_);
+  timers_.cancel();
+  // Operations come in bursts, so that they often overlap.
+  const auto pause = [this] {
+    const std::int64_t pause_max = random_.chance(600) ? 300 : is_calm_ ? 40'000 : 150'000;
+    return Us{random_.between(1, pause_max)};
+  };
+  for (NodeId node = 0; node < world_.size(); ++node) timers_.repeat(pause, [this, node] { operate(node); });
 }
 
 void CallUsers::calm_down() {
@@ -35,17 +40,8 @@ void CallUsers::calm_down() {
   for (std::vector<CounterRef>& counters : counters_) std::ranges::fill(counters, nullptr);
 }
 
-/// Operations come in bursts, so that they often overlap.
-void CallUsers::next(NodeId node, std::uint64_t round) {
-  const std::int64_t pause_max = random_.chance(600) ? 300 : is_calm_ ? 40'000 : 150'000;
-  world_.events().after(Us{random_.between(1, pause_max)}, [this, node, round] {
-    if (round != round_) return;
-    if (callers_.may_call(node)) operate(node);
-    next(node, round);
-  });
-}
-
 void CallUsers::operate(NodeId node) {
+  if (!callers_.may_call(node)) return;
   if (idle_limit_ && random_.chance(400)) world_.set(node, "f" + std::to_string(++last_key_), call_ttl);
   const std::uint64_t draw = random_.below(100);
   if (draw < 40) return increment(node);

@@ -33,7 +33,7 @@ class CallUsers final : public Watcher {
   CallUsers(World& world, std::uint64_t seed, std::optional<std::uint64_t> idle_limit);
 
   void run();
-  void stop() { ++round_; }
+  void stop() { timers_.cancel(); }
   void calm_down();
   /// Called when the users have stopped and the cluster has had time to agree.
   void check_end();
@@ -59,7 +59,6 @@ class CallUsers final : public Watcher {
 
   void stepped(NodeId node) override;
 
-  void next(NodeId node, std::uint64_t round);
   void operate(NodeId node);
   void call(NodeId node, const crdt::Operation& operation, Then then);
   [[nodiscard]] Then expecting_answer(NodeId node, std::string_view key, Then then);
@@ -84,7 +83,8 @@ class CallUsers final : public Watcher {
   const std::optional<std::uint64_t> idle_limit_;
   Random random_;
   bool is_calm_ = false;
-  std::uint64_t round_ = 0, last_key_ = 0, atomic_calls_ = 0;
+  Timers timers_{world_.events()};
+  std::uint64_t last_key_ = 0, atomic_calls_ = 0;
   std::vector<std::vector<CounterRef>> counters_;  // Of each region, the most used first.
   std::deque<Session> sessions_;                   // The latest few.
   std::map<std::string, bool> limits_;  // The keys for "First TTL", and whether it applies to them.

@@ -10,22 +10,17 @@ EntryLoad::EntryLoad(World& world, LoadUsers& loads, Faults faults, std::uint64_
     : world_{world}, loads_{loads}, faults_{std::move(faults)}, random_{seed} {}
 
 void EntryLoad::run() {
-  ++round_;
+  timers_.cancel();
+  const std::int64_t mean = 1'000'000 / std::clamp(faults_.operations_per_s, 1U, 20U);
+  const auto pause = [this, mean] { return Us{random_.between(1, 2 * mean)}; };
   for (NodeId node = 0; node < world_.size() && faults_.tags != 0; ++node) {
-    if (world_.spec(node).protocol >= gossip::protocol_version_of_attributes) next(node, round_);
+    if (world_.spec(node).protocol >= gossip::protocol_version_of_attributes)
+      timers_.repeat(pause, [this, node] { operate(node); });
   }
 }
 
-void EntryLoad::next(NodeId node, std::uint64_t round) {
-  const std::uint64_t mean = 1'000'000 / std::clamp(faults_.operations_per_s, 1U, 20U);
-  world_.events().after(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, node, round] {
-    if (round != round_) return;
-    if (world_.awake(node)) operate(node);
-    next(node, round);
-  });
-}
-
 void EntryLoad::operate(NodeId node) {
+  if (!world_.awake(node)) return;
   const std::string key = "k" + std::to_string(random_.below(faults_.keys));
   if (random_.chance(30)) {
     ++tag_erases_;

@@ -15,12 +15,11 @@ class EntryLoad {
   EntryLoad(World& world, LoadUsers& loads, Faults faults, std::uint64_t seed);
   /// Starts the workload, or resumes it after stop().
   void run();
-  void stop() { ++round_; }
+  void stop() { timers_.cancel(); }
 
   [[nodiscard]] std::uint64_t tag_erases() const { return tag_erases_; }
 
  private:
-  void next(NodeId node, std::uint64_t round);
   void operate(NodeId node);
   [[nodiscard]] SetOptions draw_options();
   [[nodiscard]] std::string draw_tag();
@@ -29,7 +28,7 @@ class EntryLoad {
   LoadUsers& loads_;
   const Faults faults_;
   Random random_;
-  std::uint64_t round_ = 0;
+  Timers timers_{world_.events()};
   std::uint64_t tag_erases_ = 0;
 };
 

@@ -40,4 +40,28 @@ class EventQueue {
   Us now_{0};
 };
 
+/// Schedules actions that can be cancelled together.
+class Timers {
+ public:
+  explicit Timers(EventQueue& events) : events_{events} {}
+
+  void after(Us delay, EventQueue::Action action) {
+    events_.after(delay, [this, round = round_, then = std::move(action)] {
+      if (round == round_) then();
+    });
+  }
+  /// Runs `action` again and again. `pause` is called for the delay before each run.
+  void repeat(const std::function<Us()>& pause, const EventQueue::Action& action) {
+    after(pause(), [this, pause, action] {
+      action();
+      repeat(pause, action);
+    });
+  }
+  void cancel() { ++round_; }
+
+ private:
+  EventQueue& events_;
+  std::uint64_t round_ = 0;
+};
+
 }  // namespace geolru::sim

@@ -28,14 +28,14 @@ FollowerUsers::FollowerUsers(World& world, Checker& checker, Callers& callers, F
 // -- Calls -------------------------------------------------------------------------------------------
 
 void FollowerUsers::run() {
-  if (world_.size_with_followers() > world_.size()) next(++round_);
+  timers_.cancel();
+  if (world_.size_with_followers() > world_.size()) next();
 }
 
-void FollowerUsers::next(std::uint64_t round) {
-  if (round != round_) return;
+void FollowerUsers::next() {
   // Two calls in three follow the last one closely, so that calls overlap.
   const Us pause = random_.pick({0us, 300us, Us{is_calm_ ? 15ms : 100ms}});
-  world_.events().after(pause, [this, round] { next(round); });
+  timers_.after(pause, [this] { next(); });
   const NodeId node = world_.size() + random_.below(world_.size_with_followers() - world_.size());
   if (world_.in_service(node)) act(node);
 }

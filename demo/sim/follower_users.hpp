@@ -30,7 +30,7 @@ class FollowerUsers final : public Watcher {
                 Bystanders& bystanders, const Faults& faults);
 
   void run();
-  void stop() { ++round_; }
+  void stop() { timers_.cancel(); }
   /// From now on, links end only by goodbyes, and no node stalls.
   void calm_down() { is_calm_ = true; }
   /// Call once the followers have repeated their writes, and the members agree.
@@ -59,7 +59,7 @@ class FollowerUsers final : public Watcher {
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
   void crashing(NodeId node) override { processes_[node] = {.forgot_at = world_.now()}; }
 
-  void next(std::uint64_t round);
+  void next();
   void act(NodeId node);
   void set_on_member(unsigned number);
   void set(NodeId node, const std::string& key, bool is_tagged);
@@ -90,7 +90,8 @@ class FollowerUsers final : public Watcher {
   const Faults faults_;
   Random random_;
   bool is_calm_ = false;
-  std::uint64_t round_ = 0, calls_ = 0, new_keys_ = 0;
+  Timers timers_{world_.events()};
+  std::uint64_t calls_ = 0, new_keys_ = 0;
   std::map<NodeId, Knowledge> processes_;
   std::map<std::string, Row> rows_;
   std::map<std::string, std::int64_t> increments_;

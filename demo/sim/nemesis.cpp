@@ -31,7 +31,7 @@ Nemesis::Nemesis(World& world, const Faults& faults, std::uint64_t seed)
 }
 
 void Nemesis::run() {
-  ++round_;
+  timers_.cancel();
   for (NodeId node = 0; node < nodes(); ++node) {
     const auto skew = Us{faults_.skew_max}.count();
     // One draw a statement: compilers differ in the order of arguments, and a seed is the same run with all.
@@ -49,7 +49,7 @@ void Nemesis::next(std::size_t kind) {
   std::uint64_t mean = 60'000'000 / per_minute;
   // Followers take their share of the faults that strike single nodes, without sparing the members.
   if (target == Target::node) mean = mean * world_.size() / nodes();
-  later(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, kind] {
+  timers_.after(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, kind] {
     ++tally_[kind].second;
     kinds[kind].strike(*this);
     next(kind);
@@ -69,7 +69,7 @@ void Nemesis::pause(NodeId node) {
 void Nemesis::read_slowly(NodeId node) {
   world_.happened(world_.name(node) + " reads slowly");
   world_.network().set_read_rate(node, 1'000 + random_.below(50'000));
-  later(up_to(faults_.cut_max), [this, node] { world_.network().set_read_rate(node, 0); });
+  timers_.after(up_to(faults_.cut_max), [this, node] { world_.network().set_read_rate(node, 0); });
 }
 
 void Nemesis::cut(bool both_ways) {
@@ -78,7 +78,7 @@ void Nemesis::cut(bool both_ways) {
   world_.happened("cut " + world_.name(a) + (both_ways ? " - " : " -> ") + world_.name(b));
   world_.network().cut(a, b);
   if (both_ways) world_.network().cut(b, a);
-  later(up_to(faults_.cut_max), [this, a, b] {
+  timers_.after(up_to(faults_.cut_max), [this, a, b] {
     world_.happened("heal " + world_.name(a) + " - " + world_.name(b));
     world_.network().heal(a, b);
     world_.network().heal(b, a);
@@ -89,7 +89,7 @@ void Nemesis::cut_region() {
   const std::size_t region = random_.below(world_.regions().size());
   world_.happened("cut off " + world_.regions()[region]);
   world_.cut_off(region, random_.chance(700));
-  later(up_to(faults_.cut_max), [this, region] {
+  timers_.after(up_to(faults_.cut_max), [this, region] {
     world_.happened("heal " + world_.regions()[region]);
     world_.reconnect(region);
   });
@@ -97,7 +97,7 @@ void Nemesis::cut_region() {
 
 void Nemesis::cut_for(Us time, NodeId from, NodeId to) {
   world_.network().cut(from, to);
-  later(time, [this, from, to] { world_.network().heal(from, to); });
+  timers_.after(time, [this, from, to] { world_.network().heal(from, to); });
 }
 
 void Nemesis::isolate_follower() {
@@ -120,7 +120,7 @@ void Nemesis::strand_member() {
   for (NodeId other = 0; other < world_.size(); ++other) {
     if (other != member) cut_for(lasts, member, other);
   }
-  later(lasts / 4, [this, member, lasts, crashes] {
+  timers_.after(lasts / 4, [this, member, lasts, crashes] {
     for (NodeId follower = world_.size(); follower < nodes(); ++follower) cut_for(lasts, member, follower);
     if (crashes) stop(member, false);
   });
@@ -129,7 +129,7 @@ void Nemesis::strand_member() {
 void Nemesis::drain_and_stop(NodeId node) {
   if (!world_.in_service(node)) return;
   world_.begin_drain(node);
-  later(up_to(Ms{3'000}), [this, node] { stop(node, true); });
+  timers_.after(up_to(Ms{3'000}), [this, node] { stop(node, true); });
 }
 
 void Nemesis::stop(NodeId node, bool politely) {
@@ -141,7 +141,7 @@ void Nemesis::stop(NodeId node, bool politely) {
     world_.happened(world_.name(node) + " crashes");
     world_.crash(node, random_.chance(500));
   }
-  later(Us{1s} + up_to(faults_.down_max), [this, node] {
+  timers_.after(Us{1s} + up_to(faults_.down_max), [this, node] {
     if (world_.up(node)) return;
     if (world_.has_snapshot(node) && random_.chance(50)) world_.lose_snapshot(node);
     world_.happened(world_.name(node) + " restarts");
@@ -152,7 +152,7 @@ void Nemesis::stop(NodeId node, bool politely) {
 void Nemesis::shut_down_all() {
   const Ms spread = random_.pick({Ms{1}, Ms{500}, Ms{3'000}});
   for (NodeId node = 0; node < world_.size(); ++node)
-    later(up_to(spread), [this, node] { stop(node, true); });
+    timers_.after(up_to(spread), [this, node] { stop(node, true); });
 }
 
 void Nemesis::set_clock(NodeId node) {
@@ -175,7 +175,7 @@ void Nemesis::step_and_back() {
     if (node != first && !random_.chance(share)) continue;
     const Us before = world_.clock_error(node);
     world_.set_clock(node, before + by, 0);
-    later(lasts, [this, node, before] { world_.set_clock(node, before, 0); });
+    timers_.after(lasts, [this, node, before] { world_.set_clock(node, before, 0); });
   }
 }
 
@@ -185,7 +185,7 @@ void Nemesis::freeze_one(NodeId node) {
   const Us lasts = up_to(faults_.pause_max);
   world_.happened(world_.name(node) + " is frozen, and its clocks with it");
   world_.freeze(node, world_.now() + lasts);
-  later(lasts + up_to(Ms{5'000}), [this, node, before] { world_.set_clock(node, before, 0); });
+  timers_.after(lasts + up_to(Ms{5'000}), [this, node, before] { world_.set_clock(node, before, 0); });
 }
 
 void Nemesis::delay_one_way() {
@@ -194,7 +194,7 @@ void Nemesis::delay_one_way() {
   const Us lag = up_to(Ms{2'000});
   world_.happened(world_.name(from) + " -> " + world_.name(to) + " takes a detour");
   world_.network().set_lag(from, to, lag);
-  later(up_to(faults_.cut_max), [this, from, to] { world_.network().set_lag(from, to, Us{0}); });
+  timers_.after(up_to(faults_.cut_max), [this, from, to] { world_.network().set_lag(from, to, Us{0}); });
 }
 
 void Nemesis::write_many(NodeId node) {
@@ -216,7 +216,7 @@ void Nemesis::shorten_links(NodeId node) {
 }
 
 void Nemesis::heal() {
-  ++round_;
+  timers_.cancel();
   world_.happened("all is well from here");
   world_.network().heal_all();
   world_.resume_all();

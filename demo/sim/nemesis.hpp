@@ -55,19 +55,12 @@ class Nemesis {
   [[nodiscard]] Us up_to(Ms max) {
     return Us{1 + static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(Us{max}.count())))};
   }
-  /// Runs `action` then, unless all was healed meanwhile.
-  template <typename Action>
-  void later(Us delay, Action action) {
-    world_.events().after(delay, [this, action, round = round_] {
-      if (round == round_) action();
-    });
-  }
 
   World& world_;
   const Faults faults_;
   Random random_;
-  std::uint64_t round_ = 0;
-  Tally tally_;  // In the order of `kinds`.
+  Timers timers_{world_.events()};  // heal() cancels all that is scheduled.
+  Tally tally_;                     // In the order of `kinds`.
 };
 
 }  // namespace geolru::sim

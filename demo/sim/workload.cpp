@@ -26,17 +26,10 @@ MixedLoad::MixedLoad(World& world, LoadUsers& loads, const Faults& faults, std::
 
 void MixedLoad::run() {
   running_ = true;
-  ++round_;
-  for (NodeId node = 0; node < world_.size(); ++node) next(node, round_);
-}
-
-void MixedLoad::next(NodeId node, std::uint64_t round) {
-  const std::uint64_t mean = 1'000'000 / std::max(1u, faults_.operations_per_s);
-  world_.events().after(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, node, round] {
-    if (round != round_) return;
-    if (world_.awake(node)) operate(node);
-    next(node, round);
-  });
+  timers_.cancel();
+  const std::int64_t mean = 1'000'000 / std::max(1u, faults_.operations_per_s);
+  const auto pause = [this, mean] { return Us{random_.between(1, 2 * mean)}; };
+  for (NodeId node = 0; node < world_.size(); ++node) timers_.repeat(pause, [this, node] { operate(node); });
 }
 
 std::string MixedLoad::key() {
@@ -45,6 +38,7 @@ std::string MixedLoad::key() {
 }
 
 void MixedLoad::operate(NodeId node) {
+  if (!world_.awake(node)) return;
   ++operations_;
   const Faults& f = faults_;
   std::uint64_t draw = random_.below(f.sets + f.erases + f.gets + f.loads + f.clears + f.races);

@@ -28,14 +28,13 @@ class MixedLoad {
   void run();
   void stop() {
     running_ = false;
-    ++round_;
+    timers_.cancel();
   }
 
   [[nodiscard]] std::uint64_t operations() const { return operations_; }
   [[nodiscard]] std::uint64_t loads_refused() const { return loads_refused_; }
 
  private:
-  void next(NodeId node, std::uint64_t round);
   void operate(NodeId node);
   /// Every node of a region loads the key at the same moment.
   void herd(NodeId first, const std::string& key);
@@ -54,7 +53,7 @@ class MixedLoad {
   Random random_;
   Zipf zipf_;
   bool running_ = false;
-  std::uint64_t round_ = 0;
+  Timers timers_{world_.events()};
   std::uint64_t operations_ = 0, loads_refused_ = 0;
 };
 
