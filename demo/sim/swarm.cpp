@@ -162,14 +162,15 @@ Outcome unpack(std::uint64_t seed, const std::string& packed, int status) {
 
 struct Child {
   std::uint64_t seed = 0;
+  pid_t pid = 0;
   int pipe = -1;
   std::string output;
 };
 
-Child spawn(const Faults& faults, const SeedOptions& options, pid_t& pid) {
+Child spawn(const Faults& faults, const SeedOptions& options) {
   int ends[2];
   if (pipe(ends) != 0) throw std::runtime_error("cannot make a pipe");
-  pid = fork();
+  const pid_t pid = fork();
   if (pid < 0) throw std::runtime_error("cannot fork");
   if (pid == 0) {
     close(ends[0]);
@@ -186,7 +187,22 @@ Child spawn(const Faults& faults, const SeedOptions& options, pid_t& pid) {
     _exit(0);
   }
   close(ends[1]);
-  return {faults.seed, ends[0], {}};
+  return {faults.seed, pid, ends[0], {}};
+}
+
+/// Reads more of the child's output. Returns the result of read(), which is 0 at the end.
+ssize_t read_from(Child& child) {
+  char buffer[4096];
+  const ssize_t n = read(child.pipe, buffer, sizeof buffer);
+  if (n > 0) child.output.append(buffer, static_cast<std::size_t>(n));
+  return n;
+}
+
+Outcome reap(const Child& child) {
+  int status = 0;
+  waitpid(child.pid, &status, 0);
+  close(child.pipe);
+  return unpack(child.seed, child.output, status);
 }
 
 /// The kind of a failure: the invariant that does not hold, or how the process ended.
@@ -302,15 +318,9 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
 }
 
 Outcome run_apart(const Faults& faults, const SeedOptions& options) {
-  pid_t pid = 0;
-  Child child = spawn(faults, options, pid);
-  char buffer[4096];
-  for (ssize_t n = 0; (n = read(child.pipe, buffer, sizeof buffer)) > 0;)
-    child.output.append(buffer, static_cast<std::size_t>(n));
-  int status = 0;
-  waitpid(pid, &status, 0);
-  close(child.pipe);
-  return unpack(child.seed, child.output, status);
+  Child child = spawn(faults, options);
+  while (read_from(child) > 0) continue;
+  return reap(child);
 }
 
 Faults shrink(const Faults& faults, const SeedOptions& options,
@@ -348,33 +358,21 @@ Faults shrink(const Faults& faults, const SeedOptions& options,
 
 void run_swarm(std::uint64_t first, std::uint64_t last, unsigned jobs, const SeedOptions& options,
                const std::function<void(const Outcome&)>& done) {
-  std::map<pid_t, Child> children;
+  std::map<int, Child> children;  // By pipe.
   std::uint64_t next = first;
   while (next <= last || !children.empty()) {
     while (next <= last && children.size() < jobs) {
-      pid_t pid = 0;
-      Child child = spawn(Faults::swarm(next++), options, pid);
-      children.emplace(pid, std::move(child));
+      const Child child = spawn(Faults::swarm(next++), options);
+      children.emplace(child.pipe, child);
     }
     std::vector<pollfd> polls;
     polls.reserve(children.size());
-    for (const auto& [pid, child] : children) polls.push_back({child.pipe, POLLIN, 0});
+    for (const auto& [fd, child] : children) polls.push_back({fd, POLLIN, 0});
     poll(polls.data(), polls.size(), -1);
-    std::size_t i = 0;
-    for (auto it = children.begin(); it != children.end(); ++i) {
-      auto& [pid, child] = *it;
-      char buffer[4096];
-      const ssize_t n = polls[i].revents == 0 ? -1 : read(child.pipe, buffer, sizeof buffer);
-      if (n > 0) child.output.append(buffer, static_cast<std::size_t>(n));
-      if (n != 0) {
-        ++it;
-        continue;
-      }
-      int status = 0;
-      waitpid(pid, &status, 0);
-      close(child.pipe);
-      done(unpack(child.seed, child.output, status));
-      it = children.erase(it);
+    for (const pollfd& polled : polls) {
+      if (polled.revents == 0 || read_from(children.at(polled.fd)) != 0) continue;
+      done(reap(children.at(polled.fd)));
+      children.erase(polled.fd);
     }
   }
 }
