@@ -205,7 +205,7 @@ void Cluster::writes_in_real_time() {
   // Into the region of a node that cannot be dialled, by the member there that takes writes in, and on to
   // that node.
   constexpr int hops = 3;
-  const Us soon = hops * (way() + faults_.wake_lateness + 20ms);
+  const Us soon = hops * (faults_.way() + faults_.wake_lateness + 20ms);
   for (NodeId from = 0; from < world_.size(); ++from) {
     if (!world_.up(from)) continue;
     const std::string key = "soon" + std::to_string(from);
@@ -314,7 +314,7 @@ void Cluster::loads_between_clocks() {
   cut(between, behind);
   world_.pass(2 * drift);
   world_.set(ahead, "lifts", faults_.max_ttl);
-  world_.pass(2 * way() + 100ms);
+  world_.pass(2 * faults_.way() + 100ms);
   for (unsigned i = 0; i < keys; ++i) {
     const std::string key = "b" + std::to_string(i);
     const LoadId load = world_.begin_load(between, key);
@@ -325,13 +325,8 @@ void Cluster::loads_between_clocks() {
   world_.pass(4 * drift);
 }
 
-Us Cluster::way() const {
-  return (faults_.regions > 1 ? faults_.delay_far : faults_.delay_near) * (1'000 + faults_.jitter_per_mille) /
-         1'000;
-}
-
 /// Returns the longest time until a write is covered by the watermark of a node whose clock is behind.
-Us Cluster::apart_due() const { return Us{faults_.max_drift} / 2 + 4 * way() + 3s; }
+Us Cluster::apart_due() const { return Us{faults_.max_drift} / 2 + 4 * faults_.way() + 3s; }
 
 /// Waits until the links have drained. Replicas may agree while slow links are still full of expired values,
 /// heartbeats and chunks, and a new write would queue behind those. The links count as drained once each
@@ -356,7 +351,7 @@ Us Cluster::drained_within() const {
   const std::uint64_t bytes = crdt::limits::link_unsent_bytes_max + faults_.buffer_bytes +
                               std::uint64_t{faults_.keys} * faults_.value_bytes_max;
   // A connection takes no more than its buffer until its reader has had that.
-  const std::uint64_t a_way = static_cast<std::uint64_t>(way().count()) + 1;
+  const std::uint64_t a_way = static_cast<std::uint64_t>(faults_.way().count()) + 1;
   const std::uint64_t by_buffer = bytes * a_way / faults_.buffer_bytes;
   const std::uint64_t by_rate = faults_.bytes_per_s != 0 ? bytes * 1'000'000 / faults_.bytes_per_s : 0;
   return Us{static_cast<Us::rep>(by_buffer + by_rate)} + 30s;

@@ -108,7 +108,6 @@ class Cluster {
   [[nodiscard]] std::vector<Loss> slots_to_lose(Us time);
   void await_up_to_date();
   [[nodiscard]] bool is_up_to_date(NodeId node);
-  [[nodiscard]] Us way() const;
   [[nodiscard]] Us drained_within() const;
   [[nodiscard]] Us apart_due() const;
   void check_covered_in_time(NodeId from, const Stamp& stamp);

@@ -11,12 +11,6 @@
 
 namespace geolru::sim {
 
-Faults Faults::none(std::uint64_t seed) {
-  Faults faults;
-  faults.seed = seed;
-  return faults;
-}
-
 namespace {
 
 void shape(Faults& f, Random& r) {

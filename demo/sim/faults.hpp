@@ -108,13 +108,17 @@ struct Faults {
   static constexpr std::size_t small_capacity_bytes = 256 * 1024;
 
   /// A healthy cluster.
-  [[nodiscard]] static Faults none(std::uint64_t seed = 0);
+  [[nodiscard]] static Faults none(std::uint64_t seed = 0) { return {.seed = seed}; }
   /// A random cluster, with a random subset of the faults turned on.
   [[nodiscard]] static Faults swarm(std::uint64_t seed);
 
   /// Returns the limit of the values that followers give the shared keys.
   [[nodiscard]] std::size_t shared_value_bytes() const {
     return followers == 0 ? 0 : std::min<std::size_t>(value_bytes_max, 20'000);
+  }
+  /// Returns the longest delay of a message, with jitter.
+  [[nodiscard]] Us way() const {
+    return (regions > 1 ? delay_far : delay_near) * (1'000 + jitter_per_mille) / 1'000;
   }
   /// Returns whether a member's store can hold all keys of the run at once.
   [[nodiscard]] bool has_room(const crdt::StoreOptions& store) const;

@@ -25,10 +25,7 @@ std::pair<std::string, std::string> split(const std::string& text, const char* a
 }
 
 /// "NAME:FROM..TO" of a fault.
-struct Span {
-  std::string name;
-  Us from{0}, to{0};
-};
+template <typename Span>
 Span parse_span(const std::string& text, const char* shape, const char* fault) {
   const auto [name, times] = split(text, ":", shape);
   const auto [from, to] = split(times, "..", shape);
@@ -43,13 +40,11 @@ Span parse_span(const std::string& text, const char* shape, const char* fault) {
 Us parse_time(const std::string& text) { return text::parse_duration(text, std::chrono::seconds{1}); }
 
 PlannedCut parse_cut(const std::string& text) {
-  const Span span = parse_span(text, "REGION:FROM..TO, as in eu-west:30s..60s", "cut");
-  return {span.name, span.from, span.to};
+  return parse_span<PlannedCut>(text, "REGION:FROM..TO, as in eu-west:30s..60s", "cut");
 }
 
 PlannedPause parse_pause(const std::string& text) {
-  const Span span = parse_span(text, "NODE:FROM..TO, as in eu-west-1:30s..35s", "pause");
-  return {span.name, span.from, span.to};
+  return parse_span<PlannedPause>(text, "NODE:FROM..TO, as in eu-west-1:30s..35s", "pause");
 }
 
 PlannedStop parse_stop(const std::string& text) {

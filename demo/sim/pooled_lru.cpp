@@ -6,7 +6,7 @@
 namespace geolru::sim {
 
 bool PooledLru::read(crdt::KeyHash key, Us now, Us ttl) {
-  const auto held = entries_by_key_.find(static_cast<std::uint64_t>(key));
+  const auto held = entries_by_key_.find(key);
   if (held != entries_by_key_.end() && held->second->expires > now) {
     by_use_.splice(by_use_.begin(), by_use_, held->second);
     return true;
@@ -17,12 +17,11 @@ bool PooledLru::read(crdt::KeyHash key, Us now, Us ttl) {
 
 void PooledLru::write(crdt::KeyHash key, Us now, Us ttl) {
   if (capacity_ == 0) return;
-  const auto number = static_cast<std::uint64_t>(key);
-  if (const auto held = entries_by_key_.find(number); held != entries_by_key_.end()) drop(held->second);
+  if (const auto held = entries_by_key_.find(key); held != entries_by_key_.end()) drop(held->second);
   if (by_use_.size() == capacity_) evict_to_fit(now);
   by_use_.push_front({.key = key, .expires = now + ttl});
-  entries_by_key_[number] = by_use_.begin();
-  expirations_.insert({now + ttl, number});
+  entries_by_key_[key] = by_use_.begin();
+  expirations_.insert({now + ttl, key});
 }
 
 void PooledLru::resize(std::size_t capacity) {
@@ -31,16 +30,15 @@ void PooledLru::resize(std::size_t capacity) {
 }
 
 void PooledLru::drop(Iterator entry) {
-  const auto number = static_cast<std::uint64_t>(entry->key);
-  expirations_.erase({entry->expires, number});
-  entries_by_key_.erase(number);
+  expirations_.erase({entry->expires, entry->key});
+  entries_by_key_.erase(entry->key);
   by_use_.erase(entry);
 }
 
 /// Of a full cache: drops an expired entry, or else the one used longest ago.
 void PooledLru::evict_to_fit(Us now) {
-  const auto& [expires, number] = *expirations_.begin();
-  drop(expires <= now ? entries_by_key_.at(number) : std::prev(by_use_.end()));
+  const auto& [expires, key] = *expirations_.begin();
+  drop(expires <= now ? entries_by_key_.at(key) : std::prev(by_use_.end()));
 }
 
 }  // namespace geolru::sim

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <list>
 #include <set>
 #include <unordered_map>
@@ -43,8 +42,8 @@ class PooledLru {
 
   std::size_t capacity_;
   std::list<Entry> by_use_;                                     // the one used last in front
-  std::unordered_map<std::uint64_t, Iterator> entries_by_key_;  // never iterated
-  std::set<std::pair<Us, std::uint64_t>> expirations_;  // Invariant: one for each entry, with its key.
+  std::unordered_map<crdt::KeyHash, Iterator> entries_by_key_;  // never iterated
+  std::set<std::pair<Us, crdt::KeyHash>> expirations_;  // Invariant: one for each entry, with its key.
 };
 
 }  // namespace geolru::sim

@@ -114,8 +114,7 @@ Tally tally_of(Cluster& cluster) {
 /// How long a healed cluster may take, by how slow its links and how wrong its clocks were.
 Us agreement_timeout(const Faults& f) {
   // A connection carries one buffer per delay, and no more than its bandwidth.
-  const Us delay = (f.regions > 1 ? f.delay_far : f.delay_near) * (1'000 + f.jitter_per_mille) / 1'000;
-  std::size_t bytes_per_s = f.buffer_bytes * 1'000'000 / static_cast<std::size_t>(delay.count());
+  std::size_t bytes_per_s = f.buffer_bytes * 1'000'000 / static_cast<std::size_t>(f.way().count());
   if (f.bytes_per_s != 0) bytes_per_s = std::min(bytes_per_s, f.bytes_per_s);
   // Frames that the windows still hold go first, and may end in catching up from the start.
   const std::size_t value = f.large_values != 0 ? Faults::large_value_bytes : f.value_bytes_max;

@@ -85,8 +85,7 @@ WallMs World::wall(NodeId id) const {
 }
 
 gossip::SteadyMs World::steady(NodeId id) const {
-  const Node& node = *nodes_[id];
-  return gossip::SteadyMs{std::chrono::floor<Ms>(now() - node.frozen - node.frozen_last(now()))};
+  return gossip::SteadyMs{std::chrono::floor<Ms>(now() - frozen_for(id))};
 }
 
 Us World::clock_error(NodeId id) const {
@@ -287,17 +286,16 @@ Stamp World::set(NodeId id, const std::string& key, Ms ttl, std::size_t bytes, c
   return written.stamp;
 }
 
-void World::erase(NodeId id, const std::string& key) {
-  const auto written = store(id).erase(key, wall(id));
-  const Ms ttl = nodes_[id]->spec.store.max_ttl;
-  note_write(id, {.key = key, .hash = hash(key), .ttl = ttl, .deleted = true, .id = ++last_write_}, written);
+void World::note_erase(NodeId id, const std::string& key, KeyHash erased, const crdt::Written& written) {
+  const Ms ttl = spec(id).store.max_ttl;
+  note_write(id, {.key = key, .hash = erased, .ttl = ttl, .deleted = true, .id = ++last_write_}, written);
 }
 
-void World::clear(NodeId id) {
-  const auto written = store(id).clear(wall(id));
-  const Ms ttl = nodes_[id]->spec.store.max_ttl;
-  note_write(id, {.hash = crdt::clear_hash, .ttl = ttl, .deleted = true, .id = ++last_write_}, written);
+void World::erase(NodeId id, const std::string& key) {
+  note_erase(id, key, hash(key), store(id).erase(key, wall(id)));
 }
+
+void World::clear(NodeId id) { note_erase(id, {}, crdt::clear_hash, store(id).clear(wall(id))); }
 
 LoadId World::begin_load(NodeId id, const std::string& key) {
   const LoadId load{++last_load_};

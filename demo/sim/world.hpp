@@ -324,6 +324,7 @@ class World : private Hosts {
   void wake(NodeId node, std::uint32_t incarnation);
   void keep_up(NodeId node, std::uint32_t incarnation);
   void note_write(NodeId node, Write write, const crdt::Written& written);
+  void note_erase(NodeId node, const std::string& key, KeyHash erased, const crdt::Written& written);
   void retire(Node& node);
   void save_snapshot(NodeId node, std::string_view cluster);
   void restore_snapshot(NodeId node, gossip::EngineOptions& options);

@@ -21,14 +21,7 @@ void World::set_entry(NodeId id, const std::string& key, Ms ttl, std::size_t byt
 
 void World::erase_tag(NodeId id, const std::string& tag) {
   const crdt::Tag erased = store(id).tag(tag);
-  const auto written = store(id).erase_tag(erased, wall(id));
-  note_write(id,
-             {.key = "tag " + tag,
-              .hash = crdt::tag_hash(erased),
-              .ttl = spec(id).store.max_ttl,
-              .deleted = true,
-              .id = ++last_write_},
-             written);
+  note_erase(id, "tag " + tag, crdt::tag_hash(erased), store(id).erase_tag(erased, wall(id)));
 }
 
 void World::finish_entry_load(NodeId id, LoadId ended, Ms ttl, const crdt::EntryOptions& entry,
