@@ -323,15 +323,13 @@ void Network::heal_all() {
   while (!cut_.empty()) heal(cut_.begin()->first, cut_.begin()->second);
 }
 
-bool Network::reset_one(std::uint64_t n) {
+void Network::reset_one(std::uint64_t n) {
   std::vector<ConnectionId> open;
   for (ConnectionId id = 0; id < connections_.size(); ++id) {
     if (connections_[id] && alive(connections_[id]->ends[0]) && alive(connections_[id]->ends[1]))
       open.push_back(id);
   }
-  if (open.empty()) return false;
-  reset(open[n % open.size()]);
-  return true;
+  if (!open.empty()) reset(open[n % open.size()]);
 }
 
 void Network::reset(ConnectionId id) {

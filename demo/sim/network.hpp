@@ -73,8 +73,8 @@ class Network {
   void set_lag(NodeId from, NodeId to, Us lag);
   /// From now on a connection is reset once it has delivered so many bytes in one direction; 0: it lasts.
   void set_link_bytes(std::size_t most) { link_bytes_ = most; }
-  /// Resets the n-th open connection, counted round. False if there is none.
-  bool reset_one(std::uint64_t n);
+  /// Resets the n-th open connection, counted round. Does nothing if there is none.
+  void reset_one(std::uint64_t n);
   /// Called when a node has stopped. Its peers learn of it at once if `peers_learn` is set, and otherwise
   /// only when they send something to its next incarnation.
   void host_gone(NodeId node, bool peers_learn);

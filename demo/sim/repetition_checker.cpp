@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "gossip/core/stamps.hpp"
-#include "gossip/wire/codec.hpp"
 
 namespace geolru::sim {
 

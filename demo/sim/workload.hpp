@@ -31,7 +31,6 @@ class MixedLoad {
     timers_.cancel();
   }
 
-  [[nodiscard]] std::uint64_t operations() const { return operations_; }
   [[nodiscard]] std::uint64_t loads_refused() const { return loads_refused_; }
 
  private:

@@ -5,8 +5,6 @@
 #include <charconv>
 #include <utility>
 
-#include "gossip/wire/codec.hpp"
-
 namespace geolru::sim {
 
 namespace {

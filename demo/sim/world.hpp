@@ -71,8 +71,6 @@ struct Write {
   [[nodiscard]] bool is_clear() const { return hash == crdt::clear_hash; }
 };
 
-class World;
-
 /// A load that a user has begun on some node.
 enum class LoadId : std::uint64_t {};
 
