@@ -49,16 +49,9 @@ void Network::add_node(std::size_t region) {
 }
 
 std::optional<NodeId> Network::peer(NodeId from, LinkId link) const {
-  const auto number = static_cast<std::uint64_t>(link);
-  if (number >= links_[from].size() || !links_[from][number].open) return std::nullopt;
-  const LinkEnd& at = links_[from][number];
-  return connections_[at.id]->ends[1 - at.side].node;
-}
-
-Network::LinkEnd& Network::end_of(NodeId node, LinkId link) {
-  const auto number = static_cast<std::uint64_t>(link);
-  if (number >= links_[node].size()) links_[node].resize(number + 1);
-  return links_[node][number];
+  if (!links_[from].contains(link)) return std::nullopt;
+  const auto [id, side] = links_[from].at(link);
+  return connections_[id]->ends[1 - side].node;
 }
 
 Us Network::delay(NodeId from, NodeId to) {
@@ -74,7 +67,7 @@ void Network::dial(NodeId from, LinkId link, const Address& to) {
   auto connection = std::make_unique<Connection>();
   connection->ends[0] = {from, hosts_.incarnation(from).value(), link, true};
   connections_.push_back(std::move(connection));
-  end_of(from, link) = {id, 0, true};
+  links_[from][link] = {id, 0};
   knock(id, to, 0);
 }
 
@@ -107,7 +100,7 @@ void Network::welcome(ConnectionId id, NodeId at) {
   }
   const LinkId link = hosts_.accept(at, connection->ends[0].node);
   connection->ends[1] = {at, hosts_.incarnation(at).value(), link, true};
-  end_of(at, link) = {id, 1, true};
+  links_[at][link] = {id, 1};
   // The accepting side's words must not overtake the news that the connection stands.
   const Us stands = events_.now() + delay(at, connection->ends[0].node);
   connection->pipes[1].last_due = stands;
@@ -122,8 +115,8 @@ void Network::welcome(ConnectionId id, NodeId at) {
 void Network::fail(ConnectionId id, const std::string& reason) { tell_gone(id, 0, events_.now(), reason); }
 
 void Network::send(NodeId from, LinkId link, const Frame& frame) {
-  const auto [id, side, is_open] = end_of(from, link);
-  if (!is_open) return;
+  if (!links_[from].contains(link)) return;
+  const auto [id, side] = links_[from].at(link);
   Pipe& pipe = connections_[id]->pipes[side];
   constexpr std::size_t window = crdt::limits::link_window_bytes;
   if (pipe.unsent < window) {
@@ -140,8 +133,8 @@ void Network::send(NodeId from, LinkId link, const Frame& frame) {
 }
 
 void Network::disconnect(NodeId from, LinkId link) {
-  const auto [id, side, is_open] = end_of(from, link);
-  if (!is_open) return;
+  if (!links_[from].contains(link)) return;
+  const auto [id, side] = links_[from].at(link);
   const Pipe& inbound = connections_[id]->pipes[1 - side];
   auto& outbound = connections_[id]->pipes[side].items;
   const Us now = events_.now();
@@ -280,7 +273,7 @@ void Network::tell_gone(ConnectionId id, unsigned side, Us when, const std::stri
 void Network::close_end(ConnectionId id, unsigned side) {
   Connection& connection = *connections_[id];
   End& end = connection.ends[side];
-  end_of(end.node, end.link).open = false;
+  links_[end.node].erase(end.link);
   end.open = false;
   if (!alive(connection.ends[1 - side])) connections_[id].reset();
 }

@@ -159,10 +159,8 @@ class Network {
   struct LinkEnd {
     ConnectionId id = 0;
     std::uint8_t side = 0;
-    bool open = false;
   };
-  [[nodiscard]] LinkEnd& end_of(NodeId node, LinkId link);
-  std::vector<std::vector<LinkEnd>> links_;               // by node and link, which engines count from 1
+  std::vector<std::map<LinkId, LinkEnd>> links_;          // The open links of each node.
   std::map<std::pair<NodeId, NodeId>, Traffic> traffic_;  // by sender and receiver
   std::uint64_t frames_delivered_ = 0, false_timeouts_ = 0;
   std::size_t unsent_max_ = 0, overfill_max_ = 0, frame_max_ = 0, link_bytes_ = 0;
