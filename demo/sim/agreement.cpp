@@ -63,9 +63,7 @@ const Write* Checker::newest_told(const Tellers& tellers, KeyId key) const {
   if (tellers.are_all) return history_.newest(key);
   const auto newest_held = [&](KeyHash hash) {
     Version newest;
-    for (const NodeId node : tellers.nodes) {
-      if (const auto held = world_.store(node).peek(hash)) newest = std::max(newest, held->meta.version());
-    }
+    for (const NodeId node : tellers.nodes) newest = std::max(newest, world_.version_at(node, hash));
     return newest;
   };
   const Version own = newest_held(history_.hash(key)), cleared = newest_held(crdt::clear_hash);

@@ -380,10 +380,8 @@ void Checker::crashing(NodeId node) {
 
 /// Whether a node holds a write or what superseded it, or has forgotten that.
 bool Checker::knows(NodeId node, const Write& write) const {
-  auto& store = world_.store(node);
-  const auto held = store.peek(write.hash);
-  if (held && held->meta.version() >= write.version()) return true;
-  return crdt::find_stamp(store.gc_horizons(), write.stamp.origin) >= write.stamp.hlc;
+  return world_.version_at(node, write.hash) >= write.version() ||
+         crdt::find_stamp(world_.store(node).gc_horizons(), write.stamp.origin) >= write.stamp.hlc;
 }
 
 bool Checker::is_known(const Write& write, std::optional<NodeId> without) const {

@@ -164,8 +164,7 @@ std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
   }
   std::erase_if(losses, [&](const Loss& loss) {
     return std::ranges::none_of(auditors, [&](NodeId node) {
-      const auto held = world_.store(node).peek(loss.slot.meta.hash);
-      return node != loss.node && held && held->meta.version() == loss.slot.meta.version();
+      return node != loss.node && world_.version_at(node, loss.slot.meta.hash) == loss.slot.meta.version();
     });
   });
   return losses;
@@ -184,10 +183,7 @@ void Cluster::loses_and_repairs(unsigned slots) {
     world_.happened(world_.name(loss.node) + " loses a slot");
     checker_.expect_repair(loss.node, lost);
     world_.lose_slot(loss.node, lost.hash);
-    const auto is_back = [&] {
-      const auto held = world_.store(loss.node).peek(lost.hash);
-      return held && held->meta.version() >= lost.version();
-    };
+    const auto is_back = [&] { return world_.version_at(loss.node, lost.hash) >= lost.version(); };
     if (!world_.await(timeout, 1s, is_back) && lost.as_of > world_.highest_gc_horizon())
       checker_.fail("Audit", loss.node, "a slot that was lost is not found");
   }

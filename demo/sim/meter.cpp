@@ -24,8 +24,7 @@ void Meter::delivering(NodeId to, NodeId from, const gossip::Received* received,
     const Write* write = checker_.history().find(record.meta.hash, record.meta.version());
     if (!write || write->made_by == to || write->made_at < counted_since_) continue;
     count_crossing(to, from, *write);
-    const auto held = world_.store(to).peek(record.meta.hash);
-    if (held && held->meta.version() >= record.meta.version()) continue;
+    if (world_.version_at(to, record.meta.hash) >= record.meta.version()) continue;
     Pair& pair = pairs_[world_.region(write->made_by) * by_region_.size() + world_.region(to)];
     const Us took = world_.now() - write->made_at;
     if (!bad_ && write->made_at >= good_since_) {

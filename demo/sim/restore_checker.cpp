@@ -44,8 +44,7 @@ void RestoreChecker::note_settled(std::optional<NodeId> without) {
     const KeyHash hash = history.hash(KeyId(key));
     std::optional<Version> least;
     for (const NodeId node : running) {
-      const auto held = world_.store(node).peek(hash);
-      const Version version = held ? held->meta.version() : Version{};
+      const Version version = world_.version_at(node, hash);
       least = std::min(least.value_or(version), version);
     }
     for (auto& [node, all] : downtimes_) {

@@ -251,6 +251,11 @@ class World : private Hosts {
   /// Only while it is up.
   [[nodiscard]] crdt::Store& store(NodeId node) { return process(node).store; }
   [[nodiscard]] gossip::Engine& engine(NodeId node) { return *nodes_[node]->engine; }
+  /// Returns the version of the node's record of a key, or the least version if the node has none.
+  [[nodiscard]] Version version_at(NodeId node, KeyHash hash) {
+    const auto held = store(node).peek(hash);
+    return held ? held->meta.version() : Version{};
+  }
   /// Returns the running member that writes under this origin.
   [[nodiscard]] std::optional<NodeId> member_of(Origin origin);
   /// Returns the highest GC horizon of any running member.
