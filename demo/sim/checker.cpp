@@ -277,7 +277,7 @@ void Checker::check_key(NodeId node, NodeView& view, KeyHash hash) {
   if (!held) return;
   const Version version = held->meta.version();
   const WallMs wall = world_.wall(node);
-  Version& newest = view.newest[static_cast<std::uint64_t>(hash)];
+  Version& newest = view.newest[hash];
   const auto key = history_.find(hash);
   if (!key && decided_.contains(hash)) return;
   if (!key || !history_.find(hash, version)) {
@@ -293,7 +293,7 @@ void Checker::check_key(NodeId node, NodeView& view, KeyHash hash) {
     }
     newest = version;
   }
-  if (const auto lost = view.lost.find(static_cast<std::uint64_t>(hash)); lost != view.lost.end()) {
+  if (const auto lost = view.lost.find(hash); lost != view.lost.end()) {
     if (version < lost->second) return;
     view.lost.erase(lost);
   }
@@ -370,7 +370,7 @@ void Checker::check_everything() {
 void Checker::expect_repair(NodeId node, const crdt::Meta& lost) {
   NodeView& view = views_[node];
   view.repairs_expected += 2 * (world_.size() - 1);
-  view.lost.insert_or_assign(static_cast<std::uint64_t>(lost.hash), lost.version());
+  view.lost.insert_or_assign(lost.hash, lost.version());
 }
 
 void Checker::crashing(NodeId node) {

@@ -76,8 +76,8 @@ class Checker final : public Watcher {
  private:
   /// What the checker remembers about one node, since the node last started with an empty store.
   struct NodeView {
-    std::uint64_t revision = 0;  // The engine's `watermarks_revision` at the last check.
-    std::unordered_map<std::uint64_t, Version> newest;  // by key hash, ever held; never iterated
+    std::uint64_t revision = 0;                   // The engine's `watermarks_revision` at the last check.
+    std::unordered_map<KeyHash, Version> newest;  // by key hash, ever held; never iterated
     crdt::Stamps watermarks;
     std::vector<KeyHash> touched;
     Hlc clock;
@@ -86,7 +86,7 @@ class Checker final : public Watcher {
     std::vector<Origin> own;  // The origins that this process has had.
     Us looked_at_everything{0};
     Us invariants_at{0};
-    std::unordered_map<std::uint64_t, Version> lost;  // by key hash, until it is held again, or a newer one
+    std::unordered_map<KeyHash, Version> lost;  // by key hash, until it is held again, or a newer one
     std::uint64_t repairs_expected = 0;
     std::uint64_t lives_from_nothing = 0;
     std::uint64_t evictions = 0, expirations = 0;

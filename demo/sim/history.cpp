@@ -6,18 +6,16 @@
 namespace geolru::sim {
 
 void History::add(const Write& write) {
-  const auto [at, is_new] = by_hash_.try_emplace(static_cast<std::uint64_t>(write.hash), KeyId(keys_.size()));
+  const auto [at, is_new] = by_hash_.try_emplace(write.hash, KeyId(keys_.size()));
   if (is_new) keys_.push_back({write.key, write.hash, {}});
   auto& entries = keys_[index(at->second)].entries;
-  const auto place = std::upper_bound(entries.begin(), entries.end(), write.version(),
-                                      [](Version v, const Entry& e) { return v < e.write.version(); });
-  entries.insert(place, {write});
-  logs_[static_cast<std::uint64_t>(write.stamp.origin)].push_back({write.stamp.hlc, at->second});
+  entries.insert(std::ranges::upper_bound(entries, write.version(), {}, &Entry::version), {write});
+  logs_[write.stamp.origin].push_back({write.stamp.hlc, at->second});
   by_id_[write.id] = {write.hash, write.version()};
 }
 
 std::optional<KeyId> History::find(KeyHash hash) const {
-  const auto it = by_hash_.find(static_cast<std::uint64_t>(hash));
+  const auto it = by_hash_.find(hash);
   if (it == by_hash_.end()) return std::nullopt;
   return it->second;
 }
@@ -26,8 +24,7 @@ History::Entry* History::entry(KeyHash hash, Version version) {
   const auto key = find(hash);
   if (!key) return nullptr;
   auto& entries = keys_[index(*key)].entries;
-  const auto it = std::lower_bound(entries.begin(), entries.end(), version,
-                                   [](const Entry& e, Version v) { return e.write.version() < v; });
+  const auto it = std::ranges::lower_bound(entries, version, {}, &Entry::version);
   return it != entries.end() && it->write.version() == version ? &*it : nullptr;
 }
 
@@ -42,7 +39,7 @@ const Write* History::by_id(std::uint64_t id) const {
 }
 
 Hlc History::last_of(Origin origin) const {
-  const auto log = logs_.find(static_cast<std::uint64_t>(origin));
+  const auto log = logs_.find(origin);
   return log == logs_.end() ? Hlc{} : log->second.back().stamp;
 }
 

@@ -20,6 +20,8 @@ class History {
   struct Entry {
     Write write;
     bool lost = false;  ///< Died with the node that made it, as far as is known.
+
+    [[nodiscard]] Version version() const { return write.version(); }
   };
 
   void add(const Write& write);
@@ -73,8 +75,8 @@ class History {
   [[nodiscard]] Entry* entry(KeyHash hash, Version version);
 
   std::vector<Key> keys_;
-  std::unordered_map<std::uint64_t, KeyId> by_hash_;             // never iterated
-  std::unordered_map<std::uint64_t, std::vector<Logged>> logs_;  // by origin, in stamp order; never iterated
+  std::unordered_map<KeyHash, KeyId> by_hash_;            // never iterated
+  std::unordered_map<Origin, std::vector<Logged>> logs_;  // by origin, in stamp order; never iterated
   std::unordered_map<std::uint64_t, std::pair<KeyHash, Version>> by_id_;
   std::size_t lost_ = 0;
 };
@@ -99,10 +101,9 @@ const Write* History::newest(KeyId id, Counts counts) const {
 
 template <typename Visit>
 void History::between(Origin origin, Hlc after, Hlc up_to, Visit visit) const {
-  const auto log = logs_.find(static_cast<std::uint64_t>(origin));
+  const auto log = logs_.find(origin);
   if (log == logs_.end()) return;
-  const auto by_stamp = [](Hlc a, const Logged& b) { return a < b.stamp; };
-  auto it = std::upper_bound(log->second.begin(), log->second.end(), after, by_stamp);
+  auto it = std::ranges::upper_bound(log->second, after, {}, &Logged::stamp);
   for (; it != log->second.end() && it->stamp <= up_to; ++it) visit(it->key);
 }
 
