@@ -40,7 +40,7 @@ Faults draw_call_faults(std::uint64_t seed, bool is_full) {
 
 }  // namespace
 
-CallCheck check_calls(std::uint64_t seed, std::ostream* out) {
+CheckOutcome check_calls(std::uint64_t seed, std::ostream* out) {
   constexpr unsigned restarts = 2;
   const bool is_full = seed % 2 == 1;
   const Faults faults = draw_call_faults(seed, is_full);

@@ -56,7 +56,7 @@ class DatabaseCheck final : public Watcher {
     for (NodeId node = 0; node < world_.size(); ++node) world_.start(node);
   }
 
-  DatabaseOutcome run() {
+  CheckOutcome run() {
     for (NodeId node = 0; node < world_.size(); ++node) use(node);
     nemesis_.run();
     world_.pass(3s);
@@ -249,8 +249,6 @@ class DatabaseCheck final : public Watcher {
 
 }  // namespace
 
-DatabaseOutcome check_database(std::uint64_t seed, std::ostream* out) {
-  return DatabaseCheck{seed, out}.run();
-}
+CheckOutcome check_database(std::uint64_t seed, std::ostream* out) { return DatabaseCheck{seed, out}.run(); }
 
 }  // namespace geolru::sim

@@ -9,14 +9,12 @@
 #include <cstdint>
 #include <ostream>
 
+#include "demo/sim/transcript.hpp"
+
 namespace geolru::sim {
 
-struct DatabaseOutcome {
-  std::uint64_t transcript = 0;  ///< The hash of the transcript.
-  std::uint64_t old_rows = 0;  ///< The stored values that lacked a commit, and to which the promise applied.
-};
-
 /// Draws a cluster and its faults from `seed`. Throws a Violation. `out`, if not null, gets the transcript.
-DatabaseOutcome check_database(std::uint64_t seed, std::ostream* out);
+/// Counts the stored values that lacked a commit, and to which the promise applied.
+CheckOutcome check_database(std::uint64_t seed, std::ostream* out);
 
 }  // namespace geolru::sim

@@ -37,7 +37,7 @@ class RoomCheck {
   RoomCheck(const Faults& shape, std::ostream* out)
       : random_{shape.seed}, cluster_{roomy_cluster(shape, random_), out}, world_{cluster_.world()} {}
 
-  RoomOutcome run() {
+  CheckOutcome run() {
     const Faults& faults = cluster_.faults();
     world_.pass(3s);
     // Only the first region writes for half of the seeds, so that the other is a standby.
@@ -136,6 +136,6 @@ class RoomCheck {
 
 }  // namespace
 
-RoomOutcome check_room(const Faults& shape, std::ostream* out) { return RoomCheck{shape, out}.run(); }
+CheckOutcome check_room(const Faults& shape, std::ostream* out) { return RoomCheck{shape, out}.run(); }
 
 }  // namespace geolru::sim

@@ -277,10 +277,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   Cluster cluster{faults, options.transcript};
   if (options.recorder) options.recorder->watch(cluster.world());
   bool keeps_flapping = false;
-  CallCheck calls;
-  RoomOutcome room;
-  DatabaseOutcome database;
-  UseOutcome use;
+  CheckOutcome calls, room, database, use;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
@@ -308,10 +305,10 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   outcome.transcript ^=
       cluster.transcript_hash() ^ calls.transcript ^ room.transcript ^ database.transcript ^ use.transcript;
   outcome.tally = tally_of(cluster);
-  outcome.tally.emplace_back("atomic calls checked", calls.atomic_calls);
-  outcome.tally.emplace_back("uses of kept keys checked in full regions", use.uses);
-  outcome.tally.emplace_back("keys checked in regions with room", room.keys_checked);
-  outcome.tally.emplace_back("old rows checked against their erases", database.old_rows);
+  outcome.tally.emplace_back("atomic calls checked", calls.checked);
+  outcome.tally.emplace_back("uses of kept keys checked in full regions", use.checked);
+  outcome.tally.emplace_back("keys checked in regions with room", room.checked);
+  outcome.tally.emplace_back("old rows checked against their erases", database.checked);
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }

@@ -10,6 +10,12 @@
 
 namespace geolru::sim {
 
+/// The result of a check that runs a world of its own.
+struct CheckOutcome {
+  std::uint64_t transcript = 0;  ///< The hash of the transcript.
+  std::uint64_t checked = 0;     ///< The number of cases to which the check's promise applied.
+};
+
 class Transcript final : public Watcher {
  public:
   /// `out` may be null: the hash alone.

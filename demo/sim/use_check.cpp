@@ -39,7 +39,7 @@ void pause_when_copying(World& world, NodeId node, Us length) {
 
 }  // namespace
 
-UseOutcome check_use(std::uint64_t seed, std::ostream* out) {
+CheckOutcome check_use(std::uint64_t seed, std::ostream* out) {
   Random random{~seed};
   Faults faults = Faults::none(seed);
   faults.regions = random.pick({1U, 2U});

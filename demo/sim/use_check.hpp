@@ -7,14 +7,12 @@
 #include <cstdint>
 #include <ostream>
 
+#include "demo/sim/transcript.hpp"
+
 namespace geolru::sim {
 
-struct UseOutcome {
-  std::uint64_t transcript = 0;  ///< The hash of the transcript.
-  std::uint64_t uses = 0;        ///< The uses of kept keys that were checked.
-};
-
 /// Draws a cluster from `seed`. Throws a Violation. `out`, if not null, gets the transcript.
-UseOutcome check_use(std::uint64_t seed, std::ostream* out);
+/// Counts the uses of kept keys that were checked.
+CheckOutcome check_use(std::uint64_t seed, std::ostream* out);
 
 }  // namespace geolru::sim

@@ -9,7 +9,7 @@ TEST_CASE("calls: counters, tokens and sessions keep their promises through faul
           "[sim]") {
   for (std::uint64_t seed = 0; seed < 2; ++seed) {
     INFO("seed " << seed);
-    CHECK(geolru::sim::check_calls(seed, nullptr).atomic_calls > 50);
+    CHECK(geolru::sim::check_calls(seed, nullptr).checked > 50);
   }
 }
 
@@ -21,7 +21,7 @@ TEST_CASE("calls: a full region keeps its keys in use through a join and a rolli
   // With a paused joiner, two joiners, a drain after a join, and a stub that is forgotten during its fetch.
   for (const std::uint64_t seed : {3U, 4U, 9U, 62U, 110U, 640U, 657U}) {
     INFO("seed " << seed);
-    CHECK(geolru::sim::check_use(seed, nullptr).uses > 500);
+    CHECK(geolru::sim::check_use(seed, nullptr).checked > 500);
   }
 }
 
