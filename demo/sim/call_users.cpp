@@ -6,9 +6,6 @@
 namespace geolru::sim {
 namespace {
 
-using Action = crdt::Operation::Action;
-using Condition = crdt::Operation::Condition;
-
 constexpr Ms call_ttl{120'000};
 constexpr std::size_t counters_per_region = 3, sessions_checked = 6;
 /// A swap loses once, and then has its key reserved. Touches and a change of the decider can add to that.

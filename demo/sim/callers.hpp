@@ -6,6 +6,9 @@
 
 namespace geolru::sim {
 
+using Action = crdt::Operation::Action;
+using Condition = crdt::Operation::Condition;
+
 [[nodiscard]] inline bool is_answer(const gossip::Decision& decision) {
   return decision.outcome < crdt::Outcome::unreachable;
 }
@@ -37,8 +40,7 @@ class Callers {
   }
   /// Changes the TTL of an entry that a member holds.
   void touch(NodeId node, const std::string& key, Ms ttl) {
-    world_.process(node).role().touch({.key = key, .action = crdt::Operation::Action::expire, .ttl = ttl},
-                                      Ms{0});
+    world_.process(node).role().touch({.key = key, .action = Action::expire, .ttl = ttl}, Ms{0});
     world_.act(node, [](gossip::Engine&, gossip::Now) {});
   }
 

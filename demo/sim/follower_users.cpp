@@ -170,8 +170,7 @@ void FollowerUsers::update(NodeId node) {
   };
   const auto updated = [=, this](const std::optional<Stamp>&) {
     processes_[node].updated = value;
-    const crdt::Operation touch{
-        .key = *key, .action = crdt::Operation::Action::expire, .ttl = faults_.max_ttl * 3 / 4};
+    const crdt::Operation touch{.key = *key, .action = Action::expire, .ttl = faults_.max_ttl * 3 / 4};
     world_.process(node).start<Touching>(touched, touch, 0ms);
   };
   world_.process(node).start<Updating>(updated, *key, change, SetOptions{.ttl = faults_.max_ttl / 4});
@@ -198,7 +197,7 @@ void FollowerUsers::increment(NodeId node) {
   ++increments_[key];
   checker_.leave_to_deciders(world_.hash(key));
   const crdt::Operation plus_one{.key = key,
-                                 .action = crdt::Operation::Action::increment,
+                                 .action = Action::increment,
                                  .amount = 1,
                                  .ttl = faults_.max_ttl * 5 / 6,
                                  .keeps_expiry = true};

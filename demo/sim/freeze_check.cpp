@@ -11,9 +11,6 @@
 namespace geolru::sim {
 namespace {
 
-using Action = crdt::Operation::Action;
-using Condition = crdt::Operation::Condition;
-
 constexpr Ms lock_ttl{120'000};
 constexpr unsigned rounds = 12;
 

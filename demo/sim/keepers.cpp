@@ -6,9 +6,6 @@
 namespace geolru::sim {
 namespace {
 
-using Action = crdt::Operation::Action;
-using Condition = crdt::Operation::Condition;
-
 constexpr Ms kept_ttl{120'000};
 /// The second region counts in this unit, so that a sum shows the share of each region.
 constexpr std::int64_t far_unit = 1 << 20;
