@@ -121,7 +121,6 @@ void World::start(NodeId id) {
   if (node.spec.dialable)
     options.advertise = node.spec.advertise.empty() ? node.spec.address : node.spec.advertise;
   options.seeds = node.spec.seeds;
-  options.connect_timeout = options_.connect_timeout;
   options.gossip_interval = options_.gossip_interval;
   options.copies = options_.copies;
   options.identity = node.spec.identity;

@@ -116,7 +116,6 @@ struct WorldOptions {
   std::vector<std::string> regions;
   NetworkOptions network;
   Ms gossip_interval{1'000};
-  Ms connect_timeout{5'000};
   Us wake_lateness{0};         ///< Timers and wake-ups come up to this late.
   unsigned resolve_fails = 0;  ///< Per mille.
   Us sweep_every{100'000};     ///< As the owner of a store does.
