@@ -215,7 +215,7 @@ std::optional<Bystanders::Fate> Bystanders::reason_for_loss(NodeId node, const W
     if (reserve_full_at_ >= since) return resynced;
     // The peers keep no stubs for the time before a member's start, which a fast clock puts in the future. A
     // slow clock holds the member's watermarks back, while new peers adopt its GC horizons.
-    const Ms error = std::chrono::abs(world_.wall(node) - world_.true_wall());
+    const Ms error = std::chrono::abs(world_.wall_error(node));
     if (error > faults_.max_drift && followers_.were_clocks_wrong()) return wrong_clock;
   }
   if (watch.holders.at(node)) return snapshot_lost;

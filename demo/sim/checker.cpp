@@ -50,8 +50,8 @@ void Checker::fail(const std::string& rule, NodeId node, const std::string& what
   std::snprintf(time, sizeof time, "%.6f", static_cast<double>(world_.now().count()) / 1e6);
   throw Violation(rule, "violated: " + rule + "\n  seed " + std::to_string(options_.seed) + ", at " + time +
                             " s, node " + world_.name(node) + ", whose wall time is off by " +
-                            std::to_string((world_.wall(node) - world_.true_wall()).count()) + " ms\n  " +
-                            what + "\n  replay: " + options_.replay);
+                            std::to_string(world_.wall_error(node).count()) + " ms\n  " + what +
+                            "\n  replay: " + options_.replay);
 }
 
 std::string Checker::text(const Write& w) const {
@@ -138,9 +138,8 @@ void Checker::stepped(NodeId node) {
 /// with it.
 void Checker::note_clock_faults() {
   for (const NodeId node : world_.members_up()) {
-    const Ms error = world_.wall(node) - world_.true_wall();
     const Ms tolerance = world_.store(node).options().max_drift / 2;
-    if (error > tolerance || error < -tolerance) clock_fault_ = world_.now();
+    if (std::chrono::abs(world_.wall_error(node)) > tolerance) clock_fault_ = world_.now();
   }
 }
 
@@ -194,7 +193,7 @@ void Checker::check_clock(NodeId node, NodeView& view) {
   auto& store = world_.store(node);
   const Hlc last = store.clock().last();
   // Within a step the wall time may have been slowed, after something was admitted by what it was before.
-  const Ms lead = world_.wall(node) - world_.true_wall();
+  const Ms lead = world_.wall_error(node);
   const WallMs wall = world_.true_wall() + std::max(lead, std::exchange(view.wall_lead, lead));
   const WallMs bound = std::max(wall + store.options().max_drift, view.clock.ms() + Ms{1});
   if (last.ms() > bound) {

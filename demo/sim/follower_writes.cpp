@@ -144,7 +144,7 @@ void FollowerWrites::stepped(NodeId node) {
     frozen_[{node, world_.incarnations(node)}] = std::chrono::floor<Ms>(world_.frozen_for(node));
     return;
   }
-  const Ms error = world_.wall(node) - world_.true_wall();
+  const Ms error = world_.wall_error(node);
   errors_ = errors_ ? std::pair{std::min(errors_->first, error), std::max(errors_->second, error)}
                     : std::pair{error, error};
   if (!errand_) return;

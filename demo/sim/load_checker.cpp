@@ -20,7 +20,7 @@ void LoadChecker::started(NodeId node) {
   nodes_[node] = {.ahead = nodes_[node].ahead};
 }
 
-void LoadChecker::crashing(NodeId node) { nodes_[node] = {.ahead = ahead(node)}; }
+void LoadChecker::crashing(NodeId node) { nodes_[node] = {.ahead = world_.wall_error(node)}; }
 
 // -- What came to whom -------------------------------------------------------------------------------
 
@@ -119,7 +119,7 @@ bool LoadChecker::are_fit(NodeId a, NodeId b, Us since) const {
 
 /// Where a node's wall time takes a step, its own earlier loads are those of another clock.
 void LoadChecker::note_step(NodeId node) {
-  const Ms now = ahead(node);
+  const Ms now = world_.wall_error(node);
   const std::optional<Ms> before = std::exchange(nodes_[node].ahead, now);
   if (before && std::chrono::abs(now - *before) > max_drift_) fit_since(node, node) = world_.now();
 }

@@ -65,7 +65,6 @@ class LoadChecker final : public RuleChecker {
   };
 
   void note_fitness();
-  [[nodiscard]] Ms ahead(NodeId node) const { return world_.wall(node) - world_.true_wall(); }
   [[nodiscard]] Us& fit_since(NodeId a, NodeId b) { return fit_since_[{std::min(a, b), std::max(a, b)}]; }
   [[nodiscard]] bool are_fit(NodeId a, NodeId b, Us since) const;
   void note_arrivals(NodeId node);

@@ -44,7 +44,7 @@ void WallChecker::stepped(NodeId node) {
   }
   if (is_step) note_past(node, world_.now());
   view.wall = wall;
-  view.error = error_of(node);
+  view.error = world_.wall_error(node);
   view.is_known = true;
   if (world_.now() >= view.next_look) look_at_others(node);
 }
@@ -119,7 +119,7 @@ bool WallChecker::is_near_another(NodeId node) const {
   }
   return std::ranges::any_of(past_, [&](const Past& past) {
     return past.node != node && world_.now() - past.until <= heard_within &&
-           std::chrono::abs(past.error - error_of(node)) <= near;
+           std::chrono::abs(past.error - world_.wall_error(node)) <= near;
   });
 }
 

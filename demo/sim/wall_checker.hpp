@@ -49,7 +49,6 @@ class WallChecker final : public RuleChecker {
     Us until{};
   };
 
-  [[nodiscard]] Ms error_of(NodeId node) const { return world_.wall(node) - world_.true_wall(); }
   static void note_system(NodeView& view, gossip::SteadyMs now, Ms system, Ms near);
   void note_freeze(NodeId node, gossip::SteadyMs now);
   void note_past(NodeId node, Us until);

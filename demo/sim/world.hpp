@@ -145,6 +145,8 @@ class World : private Hosts {
   [[nodiscard]] WallMs true_wall() const { return wall_at(Us{0}); }
   /// The node's own wall time, which follows its system's clock. While it is down: that clock.
   [[nodiscard]] WallMs wall(NodeId node) const;
+  /// Returns how far the node's wall time is ahead of the true time.
+  [[nodiscard]] Ms wall_error(NodeId node) const { return wall(node) - true_wall(); }
   [[nodiscard]] WallMs system_wall(NodeId node) const { return wall_at(clock_error(node)); }
   /// Of the system's clock.
   [[nodiscard]] Us clock_error(NodeId node) const;
