@@ -214,16 +214,14 @@ void Checker::check_incarnation(NodeId node, NodeView& view, WallMs clock_before
     check_emptied(node, clock_before);
     // The node restarted empty after a wrong clock. An incarnation that starts for another reason keeps its
     // data.
-    NodeView anew;
-    anew.own = view.own;
-    anew.clock = view.clock;
-    anew.wall_lead = view.wall_lead;
-    anew.lives_from_nothing = from_nothing;
-    anew.repairs_expected = view.repairs_expected;
-    anew.evictions = view.evictions;
-    anew.expirations = view.expirations;
-    anew.live = view.live;
-    view = std::move(anew);
+    view = {.clock = view.clock,
+            .wall_lead = view.wall_lead,
+            .own = view.own,
+            .repairs_expected = view.repairs_expected,
+            .lives_from_nothing = from_nothing,
+            .evictions = view.evictions,
+            .expirations = view.expirations,
+            .live = view.live};
   }
   write_off(std::nullopt);
 }

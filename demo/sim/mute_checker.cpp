@@ -6,7 +6,6 @@
 namespace geolru::sim {
 
 void MuteChecker::sending(NodeId from, NodeId to, const Frame& frame) {
-  if (asks_.size() <= from) asks_.resize(from + 1);
   // Most messages are none, and decoding them all takes long.
   if (frame->size() > frame_bytes_max || asks_of(from) == asks_[from]) return;
   const auto received = message_in(frame, {world_.store(from).options().max_ttl, 0});
@@ -22,12 +21,8 @@ void MuteChecker::sending(NodeId from, NodeId to, const Frame& frame) {
                     std::to_string((world_.now() - asked.since).count() / 1'000) + " ms since it was asked");
 }
 
-void MuteChecker::stepped(NodeId node) {
-  if (node < asks_.size()) asks_[node] = asks_of(node);
-}
-
 void MuteChecker::started(NodeId node) {
-  if (node < asks_.size()) asks_[node] = 0;
+  asks_[node] = 0;
   std::erase_if(unanswered_,
                 [&](const auto& one) { return one.first.first == node || one.first.second == node; });
 }

@@ -4,7 +4,6 @@
 
 #include <map>
 #include <utility>
-#include <vector>
 
 #include "demo/sim/checker.hpp"
 
@@ -22,7 +21,7 @@ class MuteChecker final : public RuleChecker {
   }
   void heard(NodeId to, NodeId from) override { unanswered_.erase({to, from}); }
   void started(NodeId node) override;
-  void stepped(NodeId node) override;
+  void stepped(NodeId node) override { asks_[node] = asks_of(node); }
 
  private:
   [[nodiscard]] std::uint64_t asks_of(NodeId node) const {
@@ -46,7 +45,7 @@ class MuteChecker final : public RuleChecker {
   static constexpr std::size_t frame_bytes_max = 512;
 
   std::map<std::pair<NodeId, NodeId>, Unanswered> unanswered_;  // by who asks, and whom
-  std::vector<std::uint64_t> asks_;                             // by node: when it was last looked at
+  std::map<NodeId, std::uint64_t> asks_;                        // by node: when it was last looked at
 };
 
 }  // namespace geolru::sim
