@@ -355,10 +355,9 @@ TEST_CASE("transport: where every connection fails, accepting pauses", "[transpo
   transport::UvLoop loop;
   int paused = 0;
   {
-    transport::Listener listener{
-        loop.get(),
-        transport::FileDescriptor{pair[0]},
-        {.accepted = {}, .paused = [&](const std::string&) { ++paused; }, .now = steady_now}};
+    transport::Listener listener{loop.get(),
+                                 transport::FileDescriptor{pair[0]},
+                                 {.accepted = {}, .paused = [&](const std::string&) { ++paused; }}};
     for (int i = 0; i < 3; ++i) uv_run(loop.get(), UV_RUN_NOWAIT);
     CHECK(listener.resume_at());
   }

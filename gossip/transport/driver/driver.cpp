@@ -48,8 +48,7 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
       const auto paused = [this](const std::string& problem) {
         input([&](Engine& engine, Now now) { engine.starved(now, problem); });
       };
-      const Listener::Events events{
-          .accepted = std::bind_front(&Driver::accept, this), .paused = paused, .now = steady_now};
+      const Listener::Events events{.accepted = std::bind_front(&Driver::accept, this), .paused = paused};
       listener_ = std::make_unique<Listener>(loop_.get(), std::move(socket), events);
       if (!taken.empty()) standby_ = std::make_unique<Standby>(loop_.get(), std::move(taken), events);
     }

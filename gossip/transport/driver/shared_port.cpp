@@ -70,7 +70,7 @@ Standby::Standby(uv_loop_t* loop, std::string address, Listener::Events events)
 
 void Standby::on_timer() noexcept {
   if (listener_) {
-    listener_->resume(events_.now());
+    listener_->resume(steady_now());
     return;
   }
   try {

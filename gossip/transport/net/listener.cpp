@@ -3,6 +3,7 @@
 #include <cerrno>
 
 #include "gossip/transport/bounds.hpp"
+#include "gossip/transport/node_clock.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -54,7 +55,7 @@ void Listener::readable() {
 
 void Listener::stop() {
   uv_poll_stop(poll_.get());
-  resume_at_ = events_.now() + accept_pause;
+  resume_at_ = steady_now() + accept_pause;
 }
 
 void Listener::pause(int error) {

@@ -17,7 +17,6 @@ class Listener {
     std::function<void(FileDescriptor socket, const Address& remote)> accepted;
     /// Called when accepting pauses after an error. It is not called again until an accept has succeeded.
     std::function<void(const std::string& problem)> paused;
-    std::function<SteadyMs()> now;
   };
 
   /// Throws std::system_error.
