@@ -11,12 +11,6 @@ std::chrono::nanoseconds read_exactly(clockid_t clock) {
   return std::chrono::seconds{time.tv_sec} + std::chrono::nanoseconds{time.tv_nsec};
 }
 
-Ms read_clock(clockid_t clock) {
-  timespec time{};
-  clock_gettime(clock, &time);
-  return Ms{std::int64_t{time.tv_sec} * 1'000 + time.tv_nsec / 1'000'000};
-}
-
 Ms lead_over(clockid_t other, clockid_t steady) {
   return measure_lead([=] { return read_exactly(other); }, [=] { return read_exactly(steady); });
 }
@@ -28,13 +22,15 @@ WallMs system_time_at(SteadyMs moment) {
 
 }  // namespace
 
-SteadyMs steady_now() { return SteadyMs{read_clock(CLOCK_BOOTTIME)}; }
+SteadyMs steady_now() {
+  timespec time{};
+  clock_gettime(CLOCK_BOOTTIME, &time);
+  return SteadyMs{Ms{std::int64_t{time.tv_sec} * 1'000 + time.tv_nsec / 1'000'000}};
+}
 
 std::chrono::microseconds steady_uptime() {
   return std::chrono::floor<std::chrono::microseconds>(read_exactly(CLOCK_BOOTTIME));
 }
-
-WallMs system_now() { return WallMs{read_clock(CLOCK_REALTIME)}; }
 
 NodeClock::NodeClock(WallTime::Follows follows, Ms drift_max, std::function<Ms()> elapsed)
     : NodeClock{follows, drift_max, std::move(elapsed), steady_now()} {}

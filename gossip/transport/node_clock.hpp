@@ -19,8 +19,6 @@ namespace geolru::gossip {
 /// Returns the time since boot, including time spent suspended (CLOCK_BOOTTIME).
 [[nodiscard]] SteadyMs steady_now();
 [[nodiscard]] std::chrono::microseconds steady_uptime();
-/// Returns the system's wall clock, which may jump. Nodes use NodeClock instead.
-[[nodiscard]] WallMs system_now();
 
 /// Returns how far one clock is ahead of a steady one. Both arguments return std::chrono::nanoseconds. A
 /// pause of the thread between the readings would count as a difference, so the measurement is then repeated.

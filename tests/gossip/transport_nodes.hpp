@@ -29,6 +29,10 @@ namespace geolru::gossip::transport_test {
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
 
+inline WallMs system_now() {
+  return WallMs{std::chrono::floor<Ms>(std::chrono::system_clock::now().time_since_epoch())};
+}
+
 inline constexpr Ms ttl = std::chrono::hours{1};
 
 /// Looks again and again, every millisecond.
