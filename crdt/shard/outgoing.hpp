@@ -17,6 +17,17 @@ struct Outgoing {
   bool is_written_here = false;
 };
 
+/// Returns the record that a slot holds, in the form that merges compare.
+[[nodiscard]] inline Incoming as_incoming(const Meta& meta, const Block* block) {
+  Incoming held{.meta = meta, .has_value = block != nullptr};
+  if (block != nullptr) {
+    held.key = block->key();
+    held.value = block->value();
+    held.attributes = block->attributes().bytes();
+  }
+  return held;
+}
+
 /// Returns whether a value is sent in chunks, separately from its record.
 [[nodiscard]] inline bool is_large(const Block& block) {
   return block.value().size() > limits::whole_value_bytes_max;

@@ -9,17 +9,6 @@
 namespace geolru::crdt {
 namespace {
 
-/// Returns the record that a slot holds, in the form that merges compare.
-Incoming as_incoming(const Meta& meta, const Block* block) {
-  Incoming held{.meta = meta, .has_value = block != nullptr};
-  if (block != nullptr) {
-    held.key = block->key();
-    held.value = block->value();
-    held.attributes = block->attributes().bytes();
-  }
-  return held;
-}
-
 /// Returns the bytes that the record's block needs after its header, once the value has arrived.
 std::size_t bytes_of(const Incoming& in) {
   return (in.has_value ? in.key.size() + in.value.size() + in.attributes.size() : in.large_bytes) +

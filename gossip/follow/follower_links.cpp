@@ -113,13 +113,7 @@ void FollowerLinks::send(Now now, Follower& follower, FollowerUpdate update,
   update.released = awaits_release ? released(now) : follower.released;
   update.is_cut_off = awaits_release && is_cut_off(now);
   if (!update.is_cut_off) follower.released = update.released;
-  if (record) update.record = {.meta = record->meta};
-  if (const crdt::Block* const block = record ? record->block.get() : nullptr)
-    update.record = {.meta = record->meta,
-                     .has_value = true,
-                     .key = block->key(),
-                     .value = block->value(),
-                     .attributes = block->attributes().bytes()};
+  if (record) update.record = crdt::as_incoming(record->meta, record->block.get());
   follower.told_at = now.steady;
   transmit(now, follower, std::move(update));
 }
