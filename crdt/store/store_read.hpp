@@ -19,11 +19,8 @@ struct StoreCore::Lookup {
   void prepare_block() const { probe.prefetch_block(place, 3 * line_bytes - 1); }
 };
 
-inline StoreCore::Lookup StoreCore::prepare(const EpochDomain::Guard& reading, std::string_view key) const {
-  return prepare(reading, placement_.place_of(hash(key)));
-}
-
-inline StoreCore::Lookup StoreCore::prepare(const EpochDomain::Guard&, Place place) const {
+inline StoreCore::Lookup StoreCore::prepare(const EpochDomain::Guard&, std::string_view key) const {
+  const Place place = placement_.place_of(hash(key));
   Shard& shard = *shards_[shard_of(place)];
   // Read the clear before the index, because `begin_from_nothing` forgets the clear after the entries.
   const Lookup wanted{place, &shard, shard.cleared_at(), shard.probe_for(place)};
