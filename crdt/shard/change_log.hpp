@@ -37,7 +37,7 @@ class ChangeLog {
   }
   /// Called before an entry is evicted. Keeps its value if a link has yet to stream it.
   void keep_if_unsent(const Block& block, Place place) {
-    if (block.was_queued()) unsent_.keep(place, last_event_of(block), block);
+    if (is_unsent(block)) unsent_.add(place, last_event_of(block), block);
   }
   /// Returns whether a link has yet to stream the entry, or a peer may still pull its chunks.
   [[nodiscard]] bool is_unsent(const Block& block) const {

@@ -35,12 +35,10 @@ class UnsentValues {
  public:
   explicit UnsentValues(Reserve& reserve) : reserve_{reserve} {}
 
-  /// Keeps the value of an entry that is being evicted, unless `event`, its last change, was streamed. If the
+  /// Keeps the value of an entry that is being evicted, and whose last change, `event`, is awaited. If the
   /// reserve is full, the oldest values of this shard are dropped for it. Without memory it keeps nothing.
-  void keep(Place place, std::uint64_t event, const Block& block) noexcept {
-    if (!streamed_.covers(event, block)) add(place, event, block);
-  }
-  /// Returns whether `keep` would try to keep the value.
+  void add(Place place, std::uint64_t event, const Block& block) noexcept;
+  /// Returns whether a link still needs the value of an entry whose last change is `event`.
   [[nodiscard]] bool is_awaited(std::uint64_t event, const Block& block) const {
     return !streamed_.covers(event, block);
   }
@@ -74,7 +72,6 @@ class UnsentValues {
   };
   using Values = std::multimap<std::uint64_t, Value>;
 
-  void add(Place place, std::uint64_t event, const Block& block) noexcept;
   void erase(Place place) noexcept;
   Values::iterator erase(Values::iterator value) noexcept;
 
