@@ -55,8 +55,6 @@ class EvictionPolicy {
   /// Returns the memory that the policy has allocated, which counts against the capacity.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
-  static constexpr std::uint32_t tick_mask = ticks::mask;
-
  protected:
   void set_bytes(std::size_t bytes) { bytes_ = bytes; }
 

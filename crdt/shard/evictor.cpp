@@ -111,7 +111,7 @@ void Evictor::place(const Block& block, unsigned part, unsigned whole) const {
   } else if (used % 2 == 1 && ticks::age_of(used, tick()) < age) {
     placed = used;
   }
-  block.note_use({.tick = placed & EvictionPolicy::tick_mask, .read = true});
+  block.note_use({.tick = placed & ticks::mask, .read = true});
 }
 
 }  // namespace geolru::crdt

@@ -62,8 +62,7 @@ class Evictor {
   /// Moves an unread entry to about the least recently used position.
   void demote(const Block& block) const {
     const auto age = static_cast<std::uint32_t>(span_of_uses() / tick_step_ * tick_step_);
-    if (is_lru_)
-      block.note_use({.tick = (block.use().tick - age) & EvictionPolicy::tick_mask, .read = false});
+    if (is_lru_) block.note_use({.tick = (block.use().tick - age) & ticks::mask, .read = false});
   }
   /// Estimates for how many ticks an entry stays after its last use, once the shard is full.
   [[nodiscard]] std::size_t span_of_uses() const;

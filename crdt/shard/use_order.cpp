@@ -15,12 +15,12 @@ constexpr std::size_t groups_per_visit = 64;
 
 /// Returns whether `tick` is `mark` or later. Ticks wrap around, and no entry is older than half their range.
 bool is_at_or_after(std::uint32_t tick, std::uint32_t mark) {
-  return ((tick - mark) & EvictionPolicy::tick_mask) <= EvictionPolicy::tick_mask / 4;
+  return ((tick - mark) & ticks::mask) <= ticks::mask / 4;
 }
 
 std::uint32_t age_at(std::uint32_t mark, std::uint32_t tick) {
   // SIEVE clears the lowest bit of a tick, which must not move the entry into another band.
-  return (mark - (tick | 1)) & EvictionPolicy::tick_mask;
+  return (mark - (tick | 1)) & ticks::mask;
 }
 
 /// Returns whether the pass for `band` yields an entry that was last used at `tick`. An entry that is used
@@ -49,7 +49,7 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
   std::sort(ages.begin(), ages.begin() + static_cast<std::ptrdiff_t>(count));
   for (unsigned band = 0; band < UseOrder::bands; ++band)
     visit.age_max[band] = ages[std::max<std::size_t>((band + 1) * count / UseOrder::bands, 1) - 1];
-  visit.age_max.back() = EvictionPolicy::tick_mask;
+  visit.age_max.back() = ticks::mask;
   // Counts the bands (age groups, newest first) that may hold keys "in use". Such a key was used within the
   // last 1/10 of `span_of_uses`; the code tests for 1/6 to leave a margin. The span is only an estimate, so
   // the newest 3/8 of the bands always count. That fraction is enough for the keys in use (up to 1/4 of the

@@ -8,7 +8,7 @@
 namespace geolru::crdt {
 namespace {
 
-constexpr std::uint32_t tick_max = EvictionPolicy::tick_mask;
+constexpr std::uint32_t tick_max = ticks::mask;
 
 /// A table whose entries a hand shows to a policy.
 class Met {
