@@ -17,16 +17,14 @@ using Stamps = std::vector<std::pair<Origin, Hlc>>;
   const auto it = std::ranges::lower_bound(stamps, origin, {}, &Stamps::value_type::first);
   return it != stamps.end() && it->first == origin ? it->second : Hlc{};
 }
-/// Raises the entry of `origin` to at least `to`, adding it where it is missing. True if it rose.
-inline bool raise_stamp(Stamps& stamps, Origin origin, Hlc to) {
+/// Raises the entry of `origin` to at least `to`, adding it where it is missing.
+inline void raise_stamp(Stamps& stamps, Origin origin, Hlc to) {
   const auto it = std::ranges::lower_bound(stamps, origin, {}, &Stamps::value_type::first);
   if (it == stamps.end() || it->first != origin) {
     stamps.insert(it, {origin, to});
-    return true;
+  } else {
+    it->second = std::max(it->second, to);
   }
-  if (to <= it->second) return false;
-  it->second = to;
-  return true;
 }
 
 }  // namespace geolru::crdt
