@@ -133,7 +133,7 @@ bool scan_slots(const Shard& shard, const ScanFilter& filter, Scan::Visit& visit
     for (const Slot& slot : step.slots) {
       visit.next = slot.place;
       if (step.bytes == 0) return false;
-      emit_scanned(shard, filter, slot.meta, slot.cell ? slot.cell.block() : nullptr, step);
+      emit_scanned(shard, filter, slot.meta, slot.block(), step);
     }
     visit.next = end;
     if (end == Place{}) return true;

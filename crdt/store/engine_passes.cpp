@@ -27,10 +27,7 @@ void report_released(const Shard& shard, WallMs now, auto was_missed) {
 
 Scan EngineStore::begin_scan(ScanFilter filter, const Visited& visited) {
   Scan scan{.filter = std::move(filter)};
-  for (std::size_t i = 0; i < shards_.size(); ++i) {
-    const std::lock_guard lock{shards_[i]->mutex};
-    scan.visits.push_back(begin_visit(*shards_[i], visited, i));
-  }
+  each_shard([&](Shard& shard) { scan.visits.push_back(begin_visit(shard, visited, scan.visits.size())); });
   return scan;
 }
 
