@@ -39,23 +39,22 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
       clock{replicated && !options.follow ? gossip::WallTime::Follows::the_system_clock
                                           : gossip::WallTime::Follows::nothing,
             setup.store.max_drift, elapsed_by(options.clock)},
-      loop{with_restore(std::move(setup.loop)), store, clock} {
+      loop{with_callbacks(std::move(setup.loop)), store, clock} {
   if (options.log) {
     for (std::string& line : start_warnings(store.options().capacity_bytes, cgroup_memory_limit()))
       loop.log({gossip::Severity::warning, std::move(line)});
   }
   log_snapshot_lines();
-  if (!replicated) return;
-  loop.on_progress([this] { note_progress(); });
-  loop.on_answer([this](const gossip::Output& output) { answer(output); });
 }
 
 /// The snapshot is loaded, and so deleted, only after the port is bound. A start that fails then loses
 /// nothing.
-gossip::LoopOptions Cache::Impl::with_restore(gossip::LoopOptions options) {
+gossip::LoopOptions Cache::Impl::with_callbacks(gossip::LoopOptions options) {
   options.before_start = [this](gossip::EngineOptions& engine) {
     snapshot_dir.restore(store, clock.now(), engine);
   };
+  options.on_progress = [this] { note_progress(); };
+  options.on_answer = [this](const gossip::Output& output) { answer(output); };
   return options;
 }
 

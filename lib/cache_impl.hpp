@@ -99,7 +99,7 @@ struct GEOLRU_HIDDEN Cache::Impl final : Core {
       const std::function<bool(gossip::Engine&, gossip::Now)>& holds, crdt::Ms timeout);
   void note_progress();
   void close();
-  [[nodiscard]] gossip::LoopOptions with_restore(gossip::LoopOptions options);
+  [[nodiscard]] gossip::LoopOptions with_callbacks(gossip::LoopOptions options);
   void save_snapshot();
   void log_snapshot_lines();
 

@@ -47,10 +47,6 @@ void Loop::with_engine(const std::function<void(Engine&, Now)>& call) {
   state_->driver ? state_->driver->with_engine(call) : state_->local->with_engine(call);
 }
 
-void Loop::on_progress(std::function<void()> notice) {
-  if (state_->driver) state_->driver->on_progress(std::move(notice));
-}
-
 bool Loop::is_joining() const { return state_->driver && state_->driver->is_joining(); }
 
 bool Loop::is_alone() const { return !state_->driver || state_->driver->is_alone(); }
@@ -90,10 +86,6 @@ std::optional<bool> Loop::wait(CallId id, const Wait& wait) {
   const auto call = [&](Engine& engine, Now now) { result = engine.wait(now, id, wait); };
   state_->driver->with_open_engine(std::cref(call));
   return result;
-}
-
-void Loop::on_answer(std::function<void(const Output&)> notice) {
-  if (state_->driver) state_->driver->on_answer(std::move(notice));
 }
 
 void Loop::close(Ms flush_for) {

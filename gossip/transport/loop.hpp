@@ -27,6 +27,10 @@ struct LoopOptions {
   /// Optional. Called by the Loop's constructor once the port is bound, and before the engine exists. May
   /// fill the store and change the engine's options.
   std::function<void(EngineOptions&)> before_start = nullptr;
+  /// The loop thread calls this without the engine's mutex, when Engine::acknowledgements() has changed.
+  std::function<void()> on_progress = [] {};
+  /// The loop thread passes the later results of requests to this function.
+  std::function<void(const Output&)> on_answer = [](const Output&) {};
 };
 
 class Loop final : public Port {
@@ -42,12 +46,6 @@ class Loop final : public Port {
 
   /// Wakes the loop thread to send the store's new writes to peers. Cheap if a wake-up is already pending.
   void wake();
-
-  /// Sets a callback for when Engine::acknowledgements() has changed. The loop thread calls it without
-  /// holding the engine's mutex. Set the callback before any thread waits for acknowledgements.
-  void on_progress(std::function<void()> notice);
-  /// Sets the callback that gets the later results of requests on the loop thread. Set it before the first request.
-  void on_answer(std::function<void(const Output&)> notice);
 
   [[nodiscard]] std::chrono::microseconds uptime() const override { return steady_uptime(); }
   [[nodiscard]] WallMs wall() const override { return clock_.now(); }

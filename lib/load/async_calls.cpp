@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "gossip/transport/notice.hpp"
+#include "gossip/transport/callbacks.hpp"
 #include "lib/forking.hpp"
 #include "lib/load/fetching.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "gossip/transport/notice.hpp"
+#include "gossip/transport/callbacks.hpp"
 
 namespace geolru {
 

@@ -3,7 +3,7 @@
 #include <new>
 #include <utility>
 
-#include "gossip/transport/notice.hpp"
+#include "gossip/transport/callbacks.hpp"
 #include "gossip/transport/signals.hpp"
 #include "lib/atomic/operations.hpp"
 

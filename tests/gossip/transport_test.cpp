@@ -201,11 +201,13 @@ TEST_CASE("transport: a node that is told to leave while its loop ends a turn sa
   options.engine.region = "here";
   options.engine.seeds = {a.at()};
   options.listen = "127.0.0.1:0";
-  transport::Driver driver{std::move(options), store, clock};
   std::atomic<bool> leaves{false};
-  driver.on_progress([&] {
-    if (leaves) driver.leave(5s);
-  });
+  transport::Driver* running = nullptr;
+  options.on_progress = [&] {
+    if (leaves) running->leave(5s);
+  };
+  transport::Driver driver{std::move(options), store, clock};
+  running = &driver;
   std::thread loop{[&] { driver.run(); }};
   const bool are_linked = eventually([&] { return a.live_links() == 1; });
   leaves = true;

@@ -28,6 +28,8 @@ void describe_socket(Engine& engine, const Connection& connection) {
 Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     : log_thread_{std::move(options.log)},
       clock_{clock},
+      on_progress_{std::move(options.on_progress)},
+      on_answer_{std::move(options.on_answer)},
       follows_{options.engine.follows},
       allows_plain_{options.security.insecure},
       tls_{options.security.is_plain()
@@ -211,7 +213,7 @@ void Driver::do_turn(Now now) {
   close_delivered(now.steady);
   tune_congestion(now.steady);
   upkeep_.run(now);
-  if (std::exchange(progressed_, false)) progress_notice_();
+  if (std::exchange(progressed_, false)) on_progress_();
 }
 
 /// Checks whether the system clock has jumped, which may adjust the node's wall clock. Runs first in each

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "crdt/mutex.hpp"
+#include "gossip/transport/callbacks.hpp"
 #include "gossip/transport/driver/log_thread.hpp"
 #include "gossip/transport/driver/shared_port.hpp"
 #include "gossip/transport/driver/upkeep.hpp"
@@ -23,7 +24,6 @@
 #include "gossip/transport/net/listener.hpp"
 #include "gossip/transport/net/resolver.hpp"
 #include "gossip/transport/net/waker.hpp"
-#include "gossip/transport/notice.hpp"
 #include "gossip/transport/tls/silent_closes.hpp"
 #include "gossip/transport/tls/tls_context.hpp"
 
@@ -45,13 +45,11 @@ class Driver final : private ConnectionOwner {
   void wake() { waker_->note_writes(); }
   void with_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
   void with_open_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
-  void on_progress(std::function<void()> notice) { progress_notice_.set(std::move(notice)); }
   [[nodiscard]] bool is_joining() const { return is_joining_.load(std::memory_order_acquire); }
   [[nodiscard]] bool is_alone() const {
     return !follows_ && !is_joining() && is_alone_.load(std::memory_order_relaxed);
   }
   std::size_t fetch(std::span<const FetchRequest> requests);
-  void on_answer(std::function<void(const Output&)> notice) { answer_notice_.set(std::move(notice)); }
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
   void leave(Ms flush_for);
   [[nodiscard]] LogThread& log() { return log_thread_; }
@@ -108,7 +106,9 @@ class Driver final : private ConnectionOwner {
   void perform(Resolve& resolve) { resolver_->look_up(steady_now(), std::move(resolve.name)); }
   void perform(Disconnect& output) { disconnect(output.link, steady_now() + disconnect_max); }
   void perform(Log& log) { log_thread_.post(std::move(log)); }
-  void perform(auto& answer) { answer_notice_(Output{std::move(answer)}); }
+  void perform(auto& answer) {
+    call_and_ignore_exceptions([&] { on_answer_(std::move(answer)); });
+  }
   void flush_links();
   void disconnect(LinkId link, SteadyMs give_up_at);
   void close_delivered(SteadyMs now);
@@ -138,6 +138,8 @@ class Driver final : private ConnectionOwner {
 
   LogThread log_thread_;
   NodeClock& clock_;
+  const std::function<void()> on_progress_;
+  const std::function<void(const Output&)> on_answer_;
   const bool follows_;
   const bool allows_plain_;                // Unencrypted links to other machines are allowed.
   const std::unique_ptr<TlsContext> tls_;  // Null if links are plain.
@@ -152,9 +154,6 @@ class Driver final : private ConnectionOwner {
   SteadyMs armed_for_ GUARDED_BY(engine_mutex_){};  // When the loop's timer fires.
   std::optional<SteadyMs> leave_by_ GUARDED_BY(engine_mutex_);
   bool closed_ GUARDED_BY(engine_mutex_) = false;  // The loop has ended; outputs are discarded.
-
-  Notice<> progress_notice_;
-  Notice<const Output&> answer_notice_;
 
   crdt::Mutex fetch_mutex_;
   std::vector<FetchRequest> to_fetch_ GUARDED_BY(fetch_mutex_);
@@ -186,7 +185,7 @@ class Driver final : private ConnectionOwner {
   std::vector<std::byte> open_buffer_;  // Holds decrypted bytes. Empty if links are plain.
   std::uint64_t turns_ = 0;
   SteadyMs next_tuning_{};     // When the round trips of connections are next checked.
-  bool progressed_ = false;    // A peer may have acknowledged a write, so `progress_notice_` must be called.
+  bool progressed_ = false;    // A peer may have acknowledged a write, so `on_progress_` must be called.
   bool found_writes_ = false;  // A writer called wake() before this iteration of the loop.
   bool busy_ = false;  // The store is being written often, so the loop's next iteration starts with a pause.
   bool is_draining_ = false;  // The node has left the cluster, and only waits for its output to arrive.

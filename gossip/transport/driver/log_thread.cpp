@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "crdt/limits.hpp"
-#include "gossip/transport/notice.hpp"
+#include "gossip/transport/callbacks.hpp"
 #include "gossip/transport/signals.hpp"
 
 namespace geolru::gossip::transport {
