@@ -59,14 +59,14 @@ Checker::Tellers Checker::tellers() const {
 }
 
 /// Of those that some teller holds, or held what superseded it, or has forgotten.
-const Write* Checker::newest_told(const Tellers& tellers, KeyId key) const {
+const Write* Checker::newest_told(const Tellers& tellers, KeyHash key) const {
   if (tellers.are_all) return history_.newest(key);
   const auto newest_held = [&](KeyHash hash) {
     Version newest;
     for (const NodeId node : tellers.nodes) newest = std::max(newest, world_.version_at(node, hash));
     return newest;
   };
-  const Version own = newest_held(history_.hash(key)), cleared = newest_held(crdt::clear_hash);
+  const Version own = newest_held(key), cleared = newest_held(crdt::clear_hash);
   return history_.newest(key, [&](const Write& write) {
     return write.version() <= (write.is_clear() ? cleared : own) ||
            std::ranges::any_of(tellers.gc_horizons, [&](const crdt::Stamps& gc_horizons) {
@@ -75,19 +75,19 @@ const Write* Checker::newest_told(const Tellers& tellers, KeyId key) const {
   });
 }
 
-std::optional<std::string> Checker::unheard(NodeId node, KeyId key, const Write* newest) const {
+std::optional<std::string> Checker::unheard(NodeId node, KeyHash key, const Write* newest) const {
   if (!newest || is_to_refuse(node, *newest)) return std::nullopt;
   if (const auto writer = world_.member_of(newest->stamp.origin); writer && is_outvoted(*writer))
     return std::nullopt;
   auto& store = world_.store(node);
-  const auto held = store.peek(history_.hash(key));
+  const auto held = store.peek(key);
   const std::string where = "node " + world_.name(node) + " key " + history_.name(key) + ": ";
   if (held && store.serves(*held, world_.wall(node)) && held->meta.version() < newest->version()) {
     return where + describe(node, key) + "; newest is " + text(*newest);
   }
   if (held && held->meta.version() >= newest->version()) return std::nullopt;
   // A clear stands for every older write of a key.
-  if (newest->is_clear() && history_.hash(key) != crdt::clear_hash) return std::nullopt;
+  if (newest->is_clear() && key != crdt::clear_hash) return std::nullopt;
   const auto& options = store.options();
   const WallMs kept_until = newest->stamp.hlc.ms() + options.retention();
   if (kept_until <= store.clock().now(world_.wall(node))) return std::nullopt;
@@ -132,10 +132,9 @@ std::optional<std::string> Checker::logs_differ(NodeId a, NodeId b) {
            held->meta.stamp.hlc <= crdt::find_stamp(up_to, held->meta.stamp.origin);
   };
   const std::string where = "nodes " + world_.name(a) + " and " + world_.name(b);
-  for (std::size_t i = 0; i < history_.keys(); ++i) {
-    const KeyId key{static_cast<std::uint32_t>(i)};
-    const auto at_a = world_.store(a).peek(history_.hash(key));
-    const auto at_b = world_.store(b).peek(history_.hash(key));
+  for (const KeyHash key : history_.keys()) {
+    const auto at_a = world_.store(a).peek(key);
+    const auto at_b = world_.store(b).peek(key);
     if (!counts(at_a) && !counts(at_b)) continue;
     if (at_a && at_b && at_a->meta.version() == at_b->meta.version()) continue;
     return where + " differ in key " + history_.name(key) + ": " + describe(a, key) + "; " + describe(b, key);
@@ -162,15 +161,15 @@ std::optional<std::string> Checker::disagreement() {
 
 std::vector<std::string> Checker::disagreements(std::size_t most) {
   check_everything();
-  std::vector<const Write*> newest;  // by key
+  std::vector<std::pair<KeyHash, const Write*>> newest;
   const Tellers tellers = this->tellers();
-  for (std::size_t i = 0; i < history_.keys(); ++i) newest.push_back(newest_told(tellers, KeyId(i)));
+  for (const KeyHash key : history_.keys()) newest.emplace_back(key, newest_told(tellers, key));
   std::vector<std::string> reasons;
   std::optional<NodeId> first;
   for (const NodeId node : world_.members_up()) {
-    for (std::size_t i = 0; i < history_.keys() && reasons.size() < most; ++i) {
-      if (auto why = unheard(node, KeyId(i), newest[i])) {
-        unheard_ = {node, KeyId(i)};
+    for (const auto& [key, write] : newest) {
+      if (auto why = reasons.size() < most ? unheard(node, key, write) : std::nullopt) {
+        unheard_ = {node, key};
         reasons.push_back(std::move(*why));
       }
     }

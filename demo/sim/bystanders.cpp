@@ -88,8 +88,7 @@ void Bystanders::watch(KeyHash hash, const Stamp& stamp) {
   const Write& set = *history.find(hash, {stamp.hlc, stamp.origin});
   const auto is_later = [&](const Write& other) { return beats(other, set); };
   for (const KeyHash other : hashes_that_end(set)) {
-    const auto key = history.find(other);
-    if (key && (history.newest(*key, is_later) != nullptr || history.any_lost(*key, is_later))) return;
+    if (history.newest(other, is_later) != nullptr || history.any_lost(other, is_later)) return;
   }
   ++watched_;
   Watch& watch = watches_[hash] = {set};
@@ -229,7 +228,7 @@ bool Bystanders::lose_holder(NodeId node, Watch& watch, std::optional<Fate> reas
     const bool is_resync = view_of(node).dropped_by_resync != views_.at(node).dropped_by_resync;
     watch.unexcused[node] = "dropped it at " + std::to_string(world_.now().count() / 1'000) + " ms" +
                             (is_resync ? " in a resync, although no reserve was full" : "") + ", and had " +
-                            checker_.describe(node, *checker_.history().find(watch.set.hash));
+                            checker_.describe(node, watch.set.hash);
   }
   for (NodeId other = 0; other < world_.size() && watch.holders.empty(); ++other) {
     if (other != node) static_cast<void>(note_holder(other, watch));

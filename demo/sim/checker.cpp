@@ -62,9 +62,9 @@ std::string Checker::text(const Write& w) const {
          when(w.stamp.hlc) + " by " + hex(w.stamp.origin);
 }
 
-std::string Checker::describe(NodeId node, KeyId key) const {
+std::string Checker::describe(NodeId node, KeyHash key) const {
   auto& store = world_.store(node);
-  const auto held = store.peek(history_.hash(key));
+  const auto held = store.peek(key);
   if (!held) return "nothing";
   const bool serves = store.serves(*held, world_.wall(node));
   const std::string state = serves               ? "serves"
@@ -150,8 +150,7 @@ void Checker::check_true_time(NodeId node, const Write& write) const {
   const Us grace = 3 * Us{world_.store(node).options().max_drift};
   const bool is_load = write.as_of != write.stamp.hlc;
   if (is_load || world_.now() - clock_fault_ <= grace) return;
-  const auto key = history_.find(write.hash);
-  const Write* newest = history_.newest(*key);
+  const Write* newest = history_.newest(write.hash);
   if (newest->version() <= write.version() || newest->made_at + grace >= write.made_at) return;
   fail("True time", node,
        text(write) + " is hidden by " + text(*newest) + ", which was made " +
@@ -255,7 +254,7 @@ void Checker::check_watermarks(NodeId node, NodeView& view) {
   for (const auto& [origin, up_to] : engine.watermarks_since(view.revision)) {
     const Hlc after = crdt::find_stamp(view.watermarks, origin);
     if (up_to <= after) continue;
-    history_.between(origin, after, up_to, [&](KeyId key) { view.touched.push_back(history_.hash(key)); });
+    history_.between(origin, after, up_to, [&](KeyHash key) { view.touched.push_back(key); });
     crdt::raise_stamp(view.watermarks, origin, up_to);
   }
   view.revision = revision;
@@ -275,9 +274,8 @@ void Checker::check_key(NodeId node, NodeView& view, KeyHash hash) {
   const Version version = held->meta.version();
   const WallMs wall = world_.wall(node);
   Version& newest = view.newest[hash];
-  const auto key = history_.find(hash);
-  if (!key && decided_.contains(hash)) return;
-  if (!key || !history_.find(hash, version)) {
+  if (!history_.contains(hash) && decided_.contains(hash)) return;
+  if (!history_.find(hash, version)) {
     fail("a version that was never written", node, "as of " + when(held->meta.as_of));
   }
   history_.seen(hash, version);
@@ -286,7 +284,7 @@ void Checker::check_key(NodeId node, NodeView& view, KeyHash hash) {
     const bool own = std::find(view.own.begin(), view.own.end(), origin) != view.own.end();
     if (!own && held->meta.stamp.hlc.ms() > wall + store.options().max_drift) {
       fail("Clock: admitted a stamp too far ahead", node,
-           "key " + history_.name(*key) + ": " + describe(node, *key));
+           "key " + history_.name(hash) + ": " + describe(node, hash));
     }
     newest = version;
   }
@@ -297,14 +295,14 @@ void Checker::check_key(NodeId node, NodeView& view, KeyHash hash) {
   if (!store.serves(*held, wall)) return;
   if (version < newest) {
     fail("No resurrection", node,
-         "key " + history_.name(*key) + " " + describe(node, *key) + "; it held as of " + when(newest.as_of) +
+         "key " + history_.name(hash) + " " + describe(node, hash) + "; it held as of " + when(newest.as_of) +
              " by " + hex(newest.origin));
   }
-  check_served(node, view, *held, *key, wall);
+  check_served(node, view, *held, wall);
 }
 
-void Checker::check_served(NodeId node, const NodeView& view, const crdt::Outgoing& held, KeyId key,
-                           WallMs wall) const {
+void Checker::check_served(NodeId node, const NodeView& view, const crdt::Outgoing& held, WallMs wall) const {
+  const KeyHash key = held.meta.hash;
   if (held.meta.expires() <= wall)
     fail("Bounded: served beyond its expiry", node, "key " + history_.name(key));
   const Write* newest = history_.newest(key);
@@ -354,7 +352,7 @@ void Checker::check_invariants(NodeId node, NodeView& view) {
 
 void Checker::check_all_keys(NodeId node, NodeView& view) {
   view.looked_at_everything = world_.now();
-  for (std::size_t i = 0; i < history_.keys(); ++i) check_key(node, view, history_.hash(KeyId(i)));
+  for (const KeyHash key : history_.keys()) check_key(node, view, key);
 }
 
 void Checker::check_everything() {

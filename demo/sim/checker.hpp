@@ -71,7 +71,7 @@ class Checker final : public Watcher {
 
   /// Throws a Violation with the seed, the time and the replay command.
   [[noreturn]] void fail(const std::string& rule, NodeId node, const std::string& what) const;
-  [[nodiscard]] std::string describe(NodeId node, KeyId key) const;
+  [[nodiscard]] std::string describe(NodeId node, KeyHash key) const;
 
  private:
   /// What the checker remembers about one node, since the node last started with an empty store.
@@ -104,8 +104,7 @@ class Checker final : public Watcher {
   void check_emptied(NodeId node, WallMs clock_before) const;
   void check_watermarks(NodeId node, NodeView& view);
   void check_key(NodeId node, NodeView& view, KeyHash hash);
-  void check_served(NodeId node, const NodeView& view, const crdt::Outgoing& held, KeyId key,
-                    WallMs wall) const;
+  void check_served(NodeId node, const NodeView& view, const crdt::Outgoing& held, WallMs wall) const;
   void check_bounds(NodeId node, const crdt::StoreStats& stats) const;
   void check_evictions(NodeId node, NodeView& view, const crdt::StoreStats& stats);
   void check_pace(NodeId node, NodeView& view);
@@ -126,8 +125,8 @@ class Checker final : public Watcher {
     bool are_all = true;                    // There is no outlier.
   };
   [[nodiscard]] Tellers tellers() const;
-  [[nodiscard]] const Write* newest_told(const Tellers& tellers, KeyId key) const;
-  [[nodiscard]] std::optional<std::string> unheard(NodeId node, KeyId key, const Write* newest) const;
+  [[nodiscard]] const Write* newest_told(const Tellers& tellers, KeyHash key) const;
+  [[nodiscard]] std::optional<std::string> unheard(NodeId node, KeyHash key, const Write* newest) const;
   [[nodiscard]] std::optional<std::string> logs_differ(NodeId a, NodeId b);
 
   World& world_;
@@ -135,7 +134,7 @@ class Checker final : public Watcher {
   History history_;
   std::vector<NodeView> views_;
   std::set<KeyHash> decided_;
-  std::optional<std::pair<NodeId, KeyId>> unheard_;  // of what was found last
+  std::optional<std::pair<NodeId, KeyHash>> unheard_;  // of what was found last
   std::uint64_t checks_ = 0;
   Us clock_fault_{-1h};  // when some node's wall time was last off by more than half of the drift
 };

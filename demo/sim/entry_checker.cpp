@@ -81,11 +81,9 @@ void EntryChecker::check_slot(NodeId node, const crdt::Outgoing& slot) const {
 }
 
 const Write* EntryChecker::newest_known(NodeId node, KeyHash hash) const {
-  const auto key = checker_.history().find(hash);
-  if (!key) return nullptr;
   const auto held = world_.store(node).peek(hash);
   const crdt::Stamps& watermarks = world_.engine(node).watermarks();
-  return checker_.history().newest(*key, [&](const Write& write) {
+  return checker_.history().newest(hash, [&](const Write& write) {
     return write.hash == hash && ((held && held->meta.version() == write.version()) ||
                                   write.stamp.hlc <= crdt::find_stamp(watermarks, write.stamp.origin));
   });
@@ -107,8 +105,8 @@ void EntryChecker::check_spared(NodeId node, const Write& held) const {
   const History& history = checker_.history();
   const auto is_later = [&](const Write& write) { return !write.is_clear() && write.as_of >= held.as_of; };
   for (const crdt::Tag tag : tags_of(held)) {
-    const auto key = history.find(crdt::tag_hash(tag));
-    if (key && (history.newest(*key, is_later) != nullptr || history.any_lost(*key, is_later))) return;
+    const KeyHash key = crdt::tag_hash(tag);
+    if (history.newest(key, is_later) != nullptr || history.any_lost(key, is_later)) return;
   }
   checker_.fail("Tags: an entry was removed without an erase", node, entry_name(held));
 }

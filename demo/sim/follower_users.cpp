@@ -269,11 +269,10 @@ void FollowerUsers::check_order(NodeId node, const std::string& key, const crdt:
 
 /// Returns whether a member has made a record of the call that was not lost in a crash.
 bool FollowerUsers::has_survived(const Call& call) const {
-  const auto key = checker_.history().find(call.write.hash);
   const auto is_of_call = [&](const Write& write) {
     return write.hash == call.write.hash && std::ranges::count(call.records, write.version()) != 0;
   };
-  return key && checker_.history().newest(*key, is_of_call) != nullptr;
+  return checker_.history().newest(call.write.hash, is_of_call) != nullptr;
 }
 
 void FollowerUsers::check_confirmed(NodeId writer, const std::string& key, const Stamp& write) {

@@ -6,24 +6,21 @@
 namespace geolru::sim {
 
 void History::add(const Write& write) {
-  const auto [at, is_new] = by_hash_.try_emplace(write.hash, KeyId(keys_.size()));
-  if (is_new) keys_.push_back({write.key, write.hash, {}});
-  auto& entries = keys_[index(at->second)].entries;
+  std::vector<Entry>& entries = entries_[write.hash];
+  if (entries.empty()) keys_.push_back(write.hash);
   entries.insert(std::ranges::upper_bound(entries, write.version(), {}, &Entry::version), {write});
-  logs_[write.stamp.origin].push_back({write.stamp.hlc, at->second});
+  logs_[write.stamp.origin].push_back({write.stamp.hlc, write.hash});
   by_id_[write.id] = {write.hash, write.version()};
 }
 
-std::optional<KeyId> History::find(KeyHash hash) const {
-  const auto it = by_hash_.find(hash);
-  if (it == by_hash_.end()) return std::nullopt;
-  return it->second;
+std::span<const History::Entry> History::entries_of(KeyHash key) const {
+  const auto it = entries_.find(key);
+  return it == entries_.end() ? std::span<const Entry>{} : it->second;
 }
 
 History::Entry* History::entry(KeyHash hash, Version version) {
-  const auto key = find(hash);
-  if (!key) return nullptr;
-  auto& entries = keys_[index(*key)].entries;
+  if (!contains(hash)) return nullptr;
+  std::vector<Entry>& entries = entries_.at(hash);
   const auto it = std::ranges::lower_bound(entries, version, {}, &Entry::version);
   return it != entries.end() && it->write.version() == version ? &*it : nullptr;
 }

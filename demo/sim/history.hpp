@@ -4,16 +4,13 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <optional>
+#include <span>
 #include <unordered_map>
 #include <vector>
 
 #include "demo/sim/world.hpp"
 
 namespace geolru::sim {
-
-/// Dense numbers for keys, in order of first use; a key's hash may be met before its first write is noted.
-enum class KeyId : std::uint32_t {};
 
 class History {
  public:
@@ -26,22 +23,22 @@ class History {
 
   void add(const Write& write);
 
-  [[nodiscard]] std::optional<KeyId> find(KeyHash hash) const;
-  [[nodiscard]] std::size_t keys() const { return keys_.size(); }
-  [[nodiscard]] const std::string& name(KeyId key) const { return keys_[index(key)].name; }
-  [[nodiscard]] KeyHash hash(KeyId key) const { return keys_[index(key)].hash; }
-
-  /// The surviving write that the key's value has to be: its own newest or a newer clear.
-  [[nodiscard]] const Write* newest(KeyId key) const {
+  /// Returns the hashes of all keys, in the order of their first writes.
+  [[nodiscard]] const std::vector<KeyHash>& keys() const { return keys_; }
+  [[nodiscard]] bool contains(KeyHash key) const { return entries_.contains(key); }
+  [[nodiscard]] const std::string& name(KeyHash key) const { return entries_.at(key).front().write.key; }
+  /// The surviving write that the key's value has to be: its own newest or a newer clear. Returns null for a
+  /// key that was never written.
+  [[nodiscard]] const Write* newest(KeyHash key) const {
     return newest(key, [](const Write&) { return true; });
   }
   /// The same, if there were only the writes that `counts` accepts.
   template <typename Counts>
-  [[nodiscard]] const Write* newest(KeyId key, Counts counts) const;
+  [[nodiscard]] const Write* newest(KeyHash key, Counts counts) const;
   /// Whether a write of the key that counts as lost is accepted by `counts`.
   template <typename Counts>
-  [[nodiscard]] bool any_lost(KeyId key, Counts counts) const {
-    return std::ranges::any_of(keys_[index(key)].entries,
+  [[nodiscard]] bool any_lost(KeyHash key, Counts counts) const {
+    return std::ranges::any_of(entries_of(key),
                                [&](const Entry& entry) { return entry.lost && counts(entry.write); });
   }
   [[nodiscard]] const Write* find(KeyHash hash, Version version) const;
@@ -59,42 +56,37 @@ class History {
   [[nodiscard]] std::size_t lost() const { return lost_; }
 
  private:
-  struct Key {
-    std::string name;
-    KeyHash hash{};
-    std::vector<Entry> entries;  // Invariant: sorted by version.
-  };
   struct Logged {
     Hlc stamp;
-    KeyId key{};
+    KeyHash key{};
   };
 
-  static std::size_t index(KeyId key) { return static_cast<std::size_t>(key); }
+  [[nodiscard]] std::span<const Entry> entries_of(KeyHash key) const;
   template <typename Counts>
-  [[nodiscard]] static const Write* newest_of(const Key& key, Counts counts);
+  [[nodiscard]] const Write* newest_of(KeyHash key, Counts counts) const;
   [[nodiscard]] Entry* entry(KeyHash hash, Version version);
 
-  std::vector<Key> keys_;
-  std::unordered_map<KeyHash, KeyId> by_hash_;            // never iterated
-  std::unordered_map<Origin, std::vector<Logged>> logs_;  // by origin, in stamp order; never iterated
+  std::vector<KeyHash> keys_;
+  std::unordered_map<KeyHash, std::vector<Entry>> entries_;  // Each is sorted by version; never iterated.
+  std::unordered_map<Origin, std::vector<Logged>> logs_;     // by origin, in stamp order; never iterated
   std::unordered_map<std::uint64_t, std::pair<KeyHash, Version>> by_id_;
   std::size_t lost_ = 0;
 };
 
 template <typename Counts>
-const Write* History::newest_of(const Key& key, Counts counts) {
-  for (auto it = key.entries.rbegin(); it != key.entries.rend(); ++it) {
+const Write* History::newest_of(KeyHash key, Counts counts) const {
+  const std::span<const Entry> entries = entries_of(key);
+  for (auto it = entries.rbegin(); it != entries.rend(); ++it) {
     if (!it->lost && counts(it->write)) return &it->write;
   }
   return nullptr;
 }
 
 template <typename Counts>
-const Write* History::newest(KeyId id, Counts counts) const {
-  const Write* own = newest_of(keys_[index(id)], counts);
-  const auto clear = find(crdt::clear_hash);
-  if (!clear || *clear == id) return own;
-  const Write* cleared = newest_of(keys_[index(*clear)], counts);
+const Write* History::newest(KeyHash key, Counts counts) const {
+  if (!contains(key)) return nullptr;
+  const Write* own = newest_of(key, counts);
+  const Write* cleared = newest_of(crdt::clear_hash, counts);
   if (!own || (cleared && cleared->version() > own->version())) return cleared;
   return own;
 }
@@ -109,8 +101,9 @@ void History::between(Origin origin, Hlc after, Hlc up_to, Visit visit) const {
 
 template <typename Held>
 void History::write_off(Held held) {
-  for (Key& key : keys_) {
-    for (auto it = key.entries.rbegin(); it != key.entries.rend(); ++it) {
+  for (const KeyHash key : keys_) {
+    std::vector<Entry>& entries = entries_.at(key);
+    for (auto it = entries.rbegin(); it != entries.rend(); ++it) {
       if (it->lost) continue;
       if (held(it->write)) break;
       it->lost = true;

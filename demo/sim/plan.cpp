@@ -248,7 +248,7 @@ class Run {
     report.values_by_anti_entropy = all.values_by_anti_entropy - before_.values_by_anti_entropy;
     report.messages = world_.network().frames_delivered();
     report.steps_checked = checker_.checks();
-    report.keys_compared = checker_.history().keys();
+    report.keys_compared = checker_.history().keys().size();
     report.transcript = transcript_.hash();
   }
 

@@ -39,9 +39,7 @@ void RestoreChecker::note_settled(std::optional<NodeId> without) {
     });
   };
   if (std::ranges::none_of(running, is_known_to_all)) return;
-  const History& history = checker_.history();
-  for (std::size_t key = 0; key < history.keys(); ++key) {
-    const KeyHash hash = history.hash(KeyId(key));
+  for (const KeyHash hash : checker_.history().keys()) {
     std::optional<Version> least;
     for (const NodeId node : running) {
       const Version version = world_.version_at(node, hash);
@@ -99,9 +97,8 @@ void RestoreChecker::check_released(NodeId node, const Downtime& downtime) {
     if (!held || held->meta.as_of > downtime.closed || !store.serves(*held, world_.wall(node))) continue;
     serves_any = true;
     if (held->meta.version() >= std::max(settled, cleared)) continue;
-    const KeyId key = *checker_.history().find(hash);
     checker_.fail("Restore: a value that was replaced during the downtime is served", node,
-                  "key " + checker_.history().name(key) + " " + checker_.describe(node, key));
+                  "key " + checker_.history().name(hash) + " " + checker_.describe(node, hash));
   }
   confirmations_ += serves_any ? 1 : 0;
 }
