@@ -67,9 +67,9 @@ CheckOutcome check_calls(std::uint64_t seed, std::ostream* out) {
     world.leave(node);
     world.pass(1'001ms);
     world.start(node);
-    await_whole_regions(world, seed);
+    await_whole_regions(world);
   };
-  await_whole_regions(world, seed);
+  await_whole_regions(world);
   // The capacity of a draining node does not count.
   for (NodeId node = 0; is_full && node < world.size(); ++node) {
     if (std::ranges::count(world.engine(node).owners(), world.store(node).self()) == 0) restart(node);

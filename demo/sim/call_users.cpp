@@ -15,7 +15,7 @@ constexpr unsigned conflicts_max = 6;
 
 CallUsers::CallUsers(World& world, std::uint64_t seed, std::optional<std::uint64_t> idle_limit)
     : world_{world},
-      callers_{world, seed, "atomic calls"},
+      callers_{world, "of atomic calls"},
       idle_limit_{idle_limit},
       random_{seed},
       counters_(world.regions().size(), std::vector<CounterRef>(counters_per_region)) {

@@ -22,9 +22,8 @@ class Callers {
  public:
   using Then = std::function<void(const gossip::Decision&)>;
 
-  /// `check` names the check in the text of a violation.
-  Callers(World& world, std::uint64_t seed, std::string check)
-      : world_{world}, seed_{seed}, check_{std::move(check)} {}
+  /// `check` follows the words "the check" in the text of a violation.
+  Callers(World& world, std::string check) : world_{world}, check_{std::move(check)} {}
 
   /// Returns true if a load balancer would send requests to the node, and its release has atomic calls.
   [[nodiscard]] bool may_call(NodeId node) {
@@ -45,14 +44,13 @@ class Callers {
   }
 
   [[noreturn]] void fail(const std::string& rule, NodeId node, const std::string& what) const {
-    throw Violation(rule, "violated: " + rule + "\n  at " + std::to_string(world_.now().count()) +
-                              " us of the check of " + check_ + ", node " + world_.name(node) + "\n  " +
-                              what + "\n  replay: geolru-sim --seed " + std::to_string(seed_));
+    throw Violation(rule, "at " + std::to_string(world_.now().count()) + " us of the check " + check_ +
+                              ", node " + world_.name(node) + "\n  " + what +
+                              "\n  replay: geolru-sim --seed " + std::to_string(world_.seed()));
   }
 
  private:
   World& world_;
-  const std::uint64_t seed_;
   const std::string check_;
 };
 

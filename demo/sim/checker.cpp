@@ -48,8 +48,8 @@ Checker::Checker(World& world, CheckerOptions options) : world_{world}, options_
 void Checker::fail(const std::string& rule, NodeId node, const std::string& what) const {
   char time[32];
   std::snprintf(time, sizeof time, "%.6f", static_cast<double>(world_.now().count()) / 1e6);
-  throw Violation(rule, "violated: " + rule + "\n  seed " + std::to_string(options_.seed) + ", at " + time +
-                            " s, node " + world_.name(node) + ", whose wall time is off by " +
+  throw Violation(rule, "seed " + std::to_string(options_.seed) + ", at " + time + " s, node " +
+                            world_.name(node) + ", whose wall time is off by " +
                             std::to_string(world_.wall_error(node).count()) + " ms\n  " + what +
                             "\n  replay: " + options_.replay);
 }

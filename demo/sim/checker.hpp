@@ -16,11 +16,8 @@ namespace geolru::sim {
 
 class Violation : public std::runtime_error {
  public:
-  Violation(const std::string& rule, const std::string& what) : std::runtime_error{what}, rule_{rule} {}
-  [[nodiscard]] const std::string& rule() const { return rule_; }
-
- private:
-  std::string rule_;
+  Violation(const std::string& rule, const std::string& what)
+      : std::runtime_error{"violated: " + rule + "\n  " + what} {}
 };
 
 struct CheckerOptions {

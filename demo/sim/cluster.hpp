@@ -132,7 +132,7 @@ class Cluster {
   LoadUsers load_users_{world_, checker_, entries_, faults_, ~faults_.seed};
   MixedLoad users_{world_, load_users_, faults_, seeds_.next()};
   EntryLoad entry_users_{world_, load_users_, faults_, seeds_.next()};
-  Callers callers_{world_, faults_.seed, "the swarm"};
+  Callers callers_{world_, "of the swarm"};
   Bystanders bystanders_{world_, checker_, callers_, follower_writes_, faults_};
   RepetitionChecker repetitions_{world_, checker_, follower_writes_, faults_};
   FollowerUsers follower_users_{world_, checker_, callers_, follower_writes_, bystanders_, faults_};

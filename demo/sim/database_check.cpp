@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "demo/sim/checker.hpp"
+#include "demo/sim/callers.hpp"
 #include "demo/sim/cluster.hpp"
 #include "demo/sim/database.hpp"
 
@@ -71,7 +71,7 @@ class DatabaseCheck final : public Watcher {
     // Further erases would hide the old rows.
     are_rows_changing_ = random_.chance(300);
     world_.pass(14s);
-    if (values_.empty()) fail(0, "no load was stored");
+    if (values_.empty()) callers_.fail("Database", 0, "no load was stored");
     return {transcript_.hash(), old_rows_};
   }
 
@@ -103,13 +103,6 @@ class DatabaseCheck final : public Watcher {
   static std::string key_of(std::size_t row) { return "row" + std::to_string(row); }
   static std::string tag_of(std::size_t row) { return "group" + std::to_string(row / rows_per_tag); }
   [[nodiscard]] bool is_running(NodeId node) const { return world_.up(node) && !world_.leaving(node); }
-
-  [[noreturn]] void fail(NodeId node, const std::string& what) const {
-    throw Violation("Database", "violated: Database\n  at " + std::to_string(world_.now().count()) +
-                                    " us of the check against a database, node " + world_.name(node) +
-                                    "\n  " + what + "\n  replay: geolru-sim --seed " +
-                                    std::to_string(faults_.seed));
-  }
 
   // -- Users -----------------------------------------------------------------------------------------
 
@@ -225,9 +218,10 @@ class DatabaseCheck final : public Watcher {
       const Us skew = std::max(faults_.skew_max, faults_.max_drift / 10);  // See Nemesis::heal.
       const Us clock_errors = *allowed == Us{0} ? Us{0} : 4 * skew + 3ms;
       if (world_.now() <= load.stored_at + *allowed + clock_errors) continue;
-      fail(node, "it serves " + key_of(row) + ", loaded at " + std::to_string(load.began.count()) +
-                     " us, although it has applied the erase of the commit at " +
-                     std::to_string(commit.at.count()) + " us, which that value lacks");
+      callers_.fail("Database", node,
+                    "it serves " + key_of(row) + ", loaded at " + std::to_string(load.began.count()) +
+                        " us, although it has applied the erase of the commit at " +
+                        std::to_string(commit.at.count()) + " us, which that value lacks");
     }
   }
 
@@ -236,6 +230,7 @@ class DatabaseCheck final : public Watcher {
   const bool reports_time_;  // The loaders report the time of their replica.
   World world_;
   Transcript transcript_;
+  Callers callers_{world_, "against a database"};
   Database database_;
   Nemesis nemesis_;
   bool are_rows_changing_ = true;

@@ -14,7 +14,7 @@ void start_fleet(World& world, const Faults& faults, const Fleet& fleet) {
     world.add(i < faults.nodes ? spec : follower_of(spec, i));
   }
   for (NodeId node = 0; node < world.size_with_followers(); ++node) world.start(node);
-  await_whole_regions(world, faults.seed);
+  await_whole_regions(world);
 }
 
 Faults calm_fleet(std::uint64_t seed, Random& random) {
@@ -39,7 +39,7 @@ std::uint64_t check_followers(std::uint64_t seed, std::ostream* out) {
   Random random{seed ^ 0xf0110};
   Cluster cluster{calm_fleet(seed, random), out};
   World& world = cluster.world();
-  await_whole_regions(world, seed);
+  await_whole_regions(world);
   const std::int64_t skew = random.pick({0, 20'000});
   for (NodeId node = 0; node < world.size(); ++node) {
     world.set_wall(node, Us{random.between(0, skew)}, 0);
@@ -76,7 +76,7 @@ double messages_per_confirmed_write(const Fleet& fleet) {
   faults.capacities = {{.entries = 1'000, .stubs = 1'000}};
   faults.reserve_bytes = std::size_t{1} << 20;
   World world{world_options(faults)};
-  Callers callers{world, faults.seed, "a fleet"};
+  Callers callers{world, "of a fleet"};
   start_fleet(world, faults, fleet);
   const auto messages_of = [&](Us time, const std::function<void()>& begin) {
     const std::uint64_t before = world.total_stats().frames_out;

@@ -19,11 +19,11 @@ class Freeze {
   Freeze(const Faults& faults, std::ostream* out)
       : world_{world_options(faults)},
         transcript_{world_, out},
-        callers_{world_, faults.seed, "a frozen node"},
+        callers_{world_, "of a frozen node"},
         random_{~faults.seed} {
     for (unsigned i = 0; i < faults.nodes; ++i) world_.add(node_spec(faults, i));
     for (NodeId node = 0; node < world_.size(); ++node) world_.start(node);
-    await_whole_regions(world_, faults.seed);
+    await_whole_regions(world_);
   }
 
   std::uint64_t run() {

@@ -83,7 +83,7 @@ void Process::read(const std::string& key, FetchOptions options,
 void Process::on_output(const gossip::Output& output) {
   const auto* const decision = std::get_if<gossip::Decision>(&output);
   if (decision != nullptr && undecided_.erase(decision->id) == 0)
-    throw Violation{"Once", "violated: Once\n  a call of " + world_.name(node_) + " has ended twice"};
+    throw Violation{"Once", "a call of " + world_.name(node_) + " has ended twice"};
   answer(output);
 }
 
@@ -92,7 +92,7 @@ void Process::close() {
   for (const auto& [number, task] : tasks_) {
     awaits_loader = false;
     if (task->step(*task) && !awaits_loader)
-      throw Violation{"Close", "violated: Close\n  a call of " + world_.name(node_) + " outlasts its cache"};
+      throw Violation{"Close", "a call of " + world_.name(node_) + " outlasts its cache"};
   }
 }
 

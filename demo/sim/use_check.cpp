@@ -56,7 +56,7 @@ CheckOutcome check_use(std::uint64_t seed, std::ostream* out) {
   faults.wake_lateness = Us{random.pick({0, 500})};
   World world{world_options(faults)};
   Transcript transcript{world, out};
-  Callers callers{world, seed, "keys in use"};
+  Callers callers{world, "of keys in use"};
   ResyncChecker resyncs{world, callers};
 
   // The first region begins with three nodes, and the second has one of their joint capacity.
@@ -76,7 +76,7 @@ CheckOutcome check_use(std::uint64_t seed, std::ostream* out) {
   world.pass(2s);
   for (NodeId node = 0; node < joiners; ++node) world.start(node);
   if (random.chance(500)) pause_when_copying(world, 0, Us{random.between(100'000, 800'000)});
-  await_whole_regions(world, seed);
+  await_whole_regions(world);
   world.pass(500ms);
   for (unsigned i = 0; i < restarts; ++i) {
     const NodeId node = random.below(first_region);
@@ -88,7 +88,7 @@ CheckOutcome check_use(std::uint64_t seed, std::ostream* out) {
     world.leave(node);
     world.pass(1'001ms);
     world.start(node);
-    await_whole_regions(world, seed);
+    await_whole_regions(world);
   }
   world.pass(500ms);
   keepers.check_end();

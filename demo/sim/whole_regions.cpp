@@ -30,14 +30,11 @@ bool are_regions_whole(World& world) {
 
 }  // namespace
 
-void await_whole_regions(World& world, std::uint64_t seed) {
+void await_whole_regions(World& world) {
   for (const Us deadline = world.now() + 120s; !are_regions_whole(world);) {
-    if (world.now() > deadline) {
-      throw Violation("Agreement",
-                      "violated: Agreement\n  the regions do not recover"
-                      "\n  replay: geolru-sim --seed " +
-                          std::to_string(seed));
-    }
+    if (world.now() > deadline)
+      throw Violation("Agreement", "the regions do not recover\n  replay: geolru-sim --seed " +
+                                       std::to_string(world.seed()));
     world.pass(50ms);
   }
 }

@@ -7,6 +7,6 @@ namespace geolru::sim {
 
 /// Lets time pass until all nodes are warm, and each has links to its neighbours, on which all streams are
 /// live. Throws a Violation after two minutes.
-void await_whole_regions(World& world, std::uint64_t seed);
+void await_whole_regions(World& world);
 
 }  // namespace geolru::sim

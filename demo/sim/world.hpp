@@ -243,6 +243,7 @@ class World : private Hosts {
   [[nodiscard]] const NodeSpec& spec(NodeId node) const { return nodes_[node]->spec; }
   [[nodiscard]] const std::string& name(NodeId node) const { return nodes_[node]->spec.name; }
   [[nodiscard]] std::size_t region(NodeId node) const { return nodes_[node]->region; }
+  [[nodiscard]] std::uint64_t seed() const { return options_.seed; }
   [[nodiscard]] const std::vector<std::string>& regions() const { return options_.regions; }
   /// The delay between two regions, without jitter.
   [[nodiscard]] Us one_way(std::size_t from, std::size_t to) const {
