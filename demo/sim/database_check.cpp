@@ -131,8 +131,7 @@ class DatabaseCheck final : public Watcher {
     const crdt::Tags tags = tags_of(node, row);
     const RowLoad load = describe_load(node, id, tags);
     const Us duration{random_.between(100, 50'000)};
-    world_.events().after(duration, [=, this, life = world_.incarnations(node)] {
-      if (!world_.up(node) || world_.incarnations(node) != life) return;
+    world_.while_up(node, duration, [=, this] {
       if (world_.paused(node)) return world_.give_up_load(node, id);
       const WallMs source = world_.true_wall() - std::chrono::ceil<Ms>(world_.now() - load.source);
       finishing_ = load;

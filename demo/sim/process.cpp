@@ -51,12 +51,7 @@ void Process::poll(const std::shared_ptr<Task>& task) {
 
 void Process::wake_at(Waker& waker, Us when) { static_cast<Task&>(waker).poll_at(when); }
 
-void Process::later(std::function<void()> action) {
-  world_.events().after(
-      Us{0}, [&world = world_, node = node_, life = world_.incarnations(node_), then = std::move(action)] {
-        if (world.up(node) && world.incarnations(node) == life) then();
-      });
-}
+void Process::later(std::function<void()> action) { world_.while_up(node_, Us{0}, std::move(action)); }
 
 void Process::read(const std::string& key, FetchOptions options,
                    std::function<void(const crdt::BlockRef&)> then) {

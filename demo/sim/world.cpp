@@ -66,6 +66,12 @@ void World::watch(Watcher& watcher) {
   if (watcher.sees_followers()) follower_watchers_.push_back(&watcher);
 }
 
+void World::while_up(NodeId id, Us delay, EventQueue::Action action) {
+  events_.after(delay, [this, id, life = incarnations(id), then = std::move(action)] {
+    if (incarnation(id) == life) then();
+  });
+}
+
 bool World::await(Us timeout, Us step, const std::function<bool()>& holds) {
   for (const Us deadline = now() + timeout; !holds(); pass(step)) {
     if (now() >= deadline) return false;
@@ -137,12 +143,14 @@ void World::start(NodeId id) {
   if (!follows(id) && !up(id)) members_up_.insert(std::ranges::lower_bound(members_up_, id), id);
   node.engine = gossip::Engine::make(options, node.process->store, now_at(id));
   for (Watcher* w : watchers_of(id)) w->started(id);
-  events_.after(options_.sweep_every,
-                [this, id, incarnation = node.incarnation] { keep_up(id, incarnation); });
+  while_up(id, options_.sweep_every, [this, id] { keep_up(id); });
   drain(id);
 }
 
-void World::retire(Node& node) {
+void World::crash(NodeId id, bool peers_learn) {
+  for (Watcher* w : watchers_of(id)) w->crashing(id);
+  if (leaving(id) && !paused(id)) process(id).close();
+  Node& node = *nodes_[id];
   add_counters(retired_, node.engine->stats());
   add_counters(retired_stores_, node.process->store.stats());
   node.process->counts.add_to(retired_loads_);
@@ -151,12 +159,6 @@ void World::retire(Node& node) {
   node.loads.clear();
   node.process.reset();
   node.wall_time.reset();
-}
-
-void World::crash(NodeId id, bool peers_learn) {
-  for (Watcher* w : watchers_of(id)) w->crashing(id);
-  if (leaving(id) && !paused(id)) process(id).close();
-  retire(*nodes_[id]);
   std::erase(members_up_, id);
   network_.host_gone(id, peers_learn);
 }
@@ -171,8 +173,7 @@ void World::leave(NodeId id) {
   nodes_[id]->leaving = true;
   nodes_[id]->engine->leave(now_at(id));
   drain(id);
-  events_.after(1s, [this, id, incarnation = nodes_[id]->incarnation] {
-    if (!up(id) || nodes_[id]->incarnation != incarnation) return;
+  while_up(id, 1s, [this, id] {
     save_snapshot(id, cluster_name);
     crash(id);
   });
@@ -230,16 +231,12 @@ void World::cut_off(std::size_t which, bool both_ways) {
 
 void World::reconnect(std::size_t which) {
   for (std::size_t other = 0; other < regions().size(); ++other) {
-    if (other != which) heal_regions(which, other);
-  }
-}
-
-void World::heal_regions(std::size_t a, std::size_t b) {
-  for (NodeId x = 0; x < nodes_.size(); ++x) {
-    for (NodeId y = 0; y < nodes_.size(); ++y) {
-      if (region(x) != a || region(y) != b) continue;
-      network_.heal(x, y);
-      network_.heal(y, x);
+    for (NodeId x = 0; x < nodes_.size(); ++x) {
+      for (NodeId y = 0; y < nodes_.size(); ++y) {
+        if (other == which || region(x) != which || region(y) != other) continue;
+        network_.heal(x, y);
+        network_.heal(y, x);
+      }
     }
   }
 }

@@ -140,6 +140,8 @@ class World : private Hosts {
   [[nodiscard]] Network& network() { return network_; }
   /// Runs all that is due within `time`.
   void pass(Us time) { events_.run_until(now() + time); }
+  /// Runs `action` after `delay`, unless the node's present process has stopped by then.
+  void while_up(NodeId node, Us delay, EventQueue::Action action);
   /// Lets time pass in `step`s until `holds` returns true. Returns false if that takes longer than `timeout`.
   bool await(Us timeout, Us step, const std::function<bool()>& holds);
   [[nodiscard]] WallMs true_wall() const { return wall_at(Us{0}); }
@@ -319,18 +321,16 @@ class World : private Hosts {
   [[nodiscard]] WallMs wall_at(Us error) const;
   [[nodiscard]] gossip::SteadyMs steady(NodeId node) const;
   [[nodiscard]] Frame as_heard(NodeId to, NodeId from, const Frame& frame) const;
-  void heal_regions(std::size_t a, std::size_t b);
   void check_clock(NodeId node);
   void begin_wall(NodeId node);
   void carry_out(NodeId node, gossip::Output& output);
   void resolve(NodeId node, const std::string& seed);
   void send(NodeId node, const gossip::Send& send);
   void schedule_wake(NodeId node, Us when);
-  void wake(NodeId node, std::uint32_t incarnation);
-  void keep_up(NodeId node, std::uint32_t incarnation);
+  void wake(NodeId node);
+  void keep_up(NodeId node);
   void note_write(NodeId node, Write write, const crdt::Written& written);
   void note_erase(NodeId node, const std::string& key, KeyHash erased, const crdt::Written& written);
-  void retire(Node& node);
   void save_snapshot(NodeId node, std::string_view cluster);
   void restore_snapshot(NodeId node, gossip::EngineOptions& options);
 

@@ -129,8 +129,7 @@ void World::resolve(NodeId id, const std::string& seed) {
   }
   const Us delay{random_.between(1'000, 30'000)};
   if (seed == balancer_address && !fails) found = {seed};
-  events_.after(delay, [this, id, incarnation = nodes_[id]->incarnation, seed, found = std::move(found)] {
-    if (!up(id) || nodes_[id]->incarnation != incarnation) return;
+  while_up(id, delay, [this, id, seed, found = std::move(found)] {
     nodes_[id]->engine->resolved(now_at(id), seed, found, found.empty() ? "no such name" : "");
     drain(id);
   });
@@ -146,29 +145,26 @@ void World::schedule_wake(NodeId id, Us when) {
   }
   if (node.wake_at <= when) return;
   node.wake_at = when;
-  events_.at(when, [this, id, incarnation = node.incarnation] { wake(id, incarnation); });
+  while_up(id, when - now(), [this, id] { wake(id); });
 }
 
-void World::keep_up(NodeId id, std::uint32_t incarnation) {
+void World::keep_up(NodeId id) {
   Node& node = *nodes_[id];
-  if (!node.process || node.incarnation != incarnation) return;
   if (!paused(id)) {
     check_clock(id);
     if (node.engine->has_output()) drain(id);
     node.process->store.sweep(slots_per_sweep, wall(id));
     for (Watcher* w : watchers_of(id)) w->stepped(id);
   }
-  events_.after(options_.sweep_every, [this, id, incarnation] { keep_up(id, incarnation); });
+  while_up(id, options_.sweep_every, [this, id] { keep_up(id); });
 }
 
-void World::wake(NodeId id, std::uint32_t incarnation) {
+void World::wake(NodeId id) {
   Node& node = *nodes_[id];
-  if (!node.engine || node.incarnation != incarnation) return;
   if (node.wake_at > now()) return;  // an earlier wake-up took this one's place
   if (ready_at(id) > now()) {
     node.wake_at = ready_at(id);
-    events_.at(node.wake_at, [this, id, incarnation] { wake(id, incarnation); });
-    return;
+    return while_up(id, node.wake_at - now(), [this, id] { wake(id); });
   }
   node.wake_at = Us::max();
   check_clock(id);
