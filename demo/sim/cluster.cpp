@@ -84,13 +84,11 @@ void Cluster::run_for(Us time) {
   world_.is_source_down = false;
   nemesis_.run();
   users_.run();
-  entry_users_.run();
   bystanders_.run();
   follower_users_.run();
   world_.pass(time);
   world_.is_source_down = true;
   users_.stop();
-  entry_users_.stop();
   bystanders_.stop();
   follower_users_.stop();
 }

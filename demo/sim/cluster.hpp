@@ -7,7 +7,6 @@
 #include <string>
 
 #include "demo/sim/checker.hpp"
-#include "demo/sim/entry_load.hpp"
 #include "demo/sim/faults.hpp"
 #include "demo/sim/follower_users.hpp"
 #include "demo/sim/lease_checker.hpp"
@@ -92,7 +91,6 @@ class Cluster {
   [[nodiscard]] const Nemesis& nemesis() const { return nemesis_; }
   [[nodiscard]] const MixedLoad& users() const { return users_; }
   [[nodiscard]] const LoadUsers& load_users() const { return load_users_; }
-  [[nodiscard]] const EntryLoad& entry_users() const { return entry_users_; }
   [[nodiscard]] FollowerUsers& follower_users() { return follower_users_; }
   [[nodiscard]] const FollowerWrites& follower_writes() const { return follower_writes_; }
   [[nodiscard]] const RepetitionChecker& repetitions() const { return repetitions_; }
@@ -130,8 +128,7 @@ class Cluster {
   Transcript transcript_;
   Nemesis nemesis_{world_, faults_, seeds_.next()};
   LoadUsers load_users_{world_, checker_, entries_, faults_, ~faults_.seed};
-  MixedLoad users_{world_, load_users_, faults_, seeds_.next()};
-  EntryLoad entry_users_{world_, load_users_, faults_, seeds_.next()};
+  MixedLoad users_{world_, load_users_, faults_, seeds_};
   Callers callers_{world_, "of the swarm"};
   Bystanders bystanders_{world_, checker_, callers_, follower_writes_, faults_};
   RepetitionChecker repetitions_{world_, checker_, follower_writes_, faults_};

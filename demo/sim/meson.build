@@ -18,7 +18,6 @@ sim_sources = files(
   'decompress.cpp',
   'drain_check.cpp',
   'entry_checker.cpp',
-  'entry_load.cpp',
   'faults.cpp',
   'follower_check.cpp',
   'follower_users.cpp',

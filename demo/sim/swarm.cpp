@@ -82,7 +82,7 @@ Tally tally_of(Cluster& cluster) {
               {"loads stored", cluster.loads().stored()},
               {"loads stored that hid a later write for a while", cluster.loads().hid()},
               {"loads refused", cluster.users().loads_refused()},
-              {"tags erased", cluster.entry_users().tag_erases()},
+              {"tags erased", cluster.users().tag_erases()},
               {"loaders run", l.loads},
               {"loads shared", l.loads_shared},
               {"loads in batches", cluster.load_users().batches()},

@@ -21,15 +21,35 @@ std::size_t Zipf::draw(Random& random) const {
   return std::min<std::size_t>(static_cast<std::size_t>(it - cumulative_.begin()), cumulative_.size() - 1);
 }
 
-MixedLoad::MixedLoad(World& world, LoadUsers& loads, const Faults& faults, std::uint64_t seed)
-    : world_{world}, loads_{loads}, faults_{faults}, random_{seed}, zipf_{faults.keys, 1.0} {}
+MixedLoad::MixedLoad(World& world, LoadUsers& loads, const Faults& faults, Random& seeds)
+    : world_{world},
+      loads_{loads},
+      faults_{faults},
+      random_{seeds.next()},
+      entry_random_{seeds.next()},
+      zipf_{faults.keys, 1.0} {}
 
 void MixedLoad::run() {
   running_ = true;
   timers_.cancel();
-  const std::int64_t mean = 1'000'000 / std::max(1u, faults_.operations_per_s);
-  const auto pause = [this, mean] { return Us{random_.between(1, 2 * mean)}; };
-  for (NodeId node = 0; node < world_.size(); ++node) timers_.repeat(pause, [this, node] { operate(node); });
+  const unsigned per_s = std::max(1U, faults_.operations_per_s);
+  for (NodeId node = 0; node < world_.size(); ++node) repeat(&MixedLoad::operate, node, per_s, random_);
+  for (NodeId node = 0; node < world_.size() && faults_.tags != 0; ++node) {
+    if (world_.spec(node).protocol >= gossip::protocol_version_of_attributes)
+      repeat(&MixedLoad::use_attributes, node, std::min(per_s, 20U), entry_random_);
+  }
+}
+
+void MixedLoad::repeat(void (MixedLoad::*operation)(NodeId), NodeId node, unsigned per_s, Random& random) {
+  const auto pause = [&random, per_s] { return Us{random.between(1, 2 * (1'000'000 / per_s))}; };
+  timers_.repeat(pause, [this, operation, node] {
+    if (world_.awake(node)) (this->*operation)(node);
+  });
+}
+
+std::size_t MixedLoad::draw_bytes(Random& random) const {
+  const bool is_large = faults_.large_values != 0 && random.chance(faults_.large_values);
+  return is_large ? Faults::large_value_bytes : random.below(faults_.value_bytes_max + 1);
 }
 
 std::string MixedLoad::key() {
@@ -38,7 +58,6 @@ std::string MixedLoad::key() {
 }
 
 void MixedLoad::operate(NodeId node) {
-  if (!world_.awake(node)) return;
   ++operations_;
   const Faults& f = faults_;
   std::uint64_t draw = random_.below(f.sets + f.erases + f.gets + f.loads + f.clears + f.races);
@@ -49,8 +68,7 @@ void MixedLoad::operate(NodeId node) {
   };
   const std::string k = key();
   if (is(f.sets)) {
-    const bool is_large = f.large_values != 0 && random_.chance(f.large_values);
-    const auto bytes = is_large ? Faults::large_value_bytes : random_.below(f.value_bytes_max + 1);
+    const std::size_t bytes = draw_bytes(random_);
     return static_cast<void>(world_.set(node, k, random_.pick(f.ttls), bytes));
   }
   if (is(f.erases)) return world_.erase(node, k);
@@ -100,6 +118,33 @@ void MixedLoad::soon(std::function<void()> what) {
   const auto within = static_cast<std::uint64_t>(Us{faults_.max_drift}.count());
   const Us delay{static_cast<std::int64_t>(1 + random_.below(random_.pick({within, within / 8}) + 1))};
   world_.events().after(delay, std::move(what));
+}
+
+// -- Entries with attributes -------------------------------------------------------------------------
+
+void MixedLoad::use_attributes(NodeId node) {
+  const std::string key = "k" + std::to_string(entry_random_.below(faults_.keys));
+  if (entry_random_.chance(30)) {
+    ++tag_erases_;
+    world_.erase_tag(node, draw_tag());
+  } else if (entry_random_.chance(300)) {
+    const std::size_t bytes = draw_bytes(entry_random_);
+    const Ms ttl = entry_random_.pick(faults_.ttls);
+    world_.set_entry(node, key, ttl, bytes, world_.process(node).policy.for_set(draw_options()).attributes);
+  } else {
+    loads_.load(node, key, draw_options());
+  }
+}
+
+std::string MixedLoad::draw_tag() { return "t" + std::to_string(entry_random_.below(faults_.tags)); }
+
+SetOptions MixedLoad::draw_options() {
+  SetOptions options;
+  for (unsigned i = entry_random_.pick({0U, 1U, 1U, 3U}); i > 0; --i) options.tags.push_back(draw_tag());
+  if (entry_random_.chance(500)) options.refresh_after = Ms{entry_random_.pick({20, 150, 1'000})};
+  if (entry_random_.chance(400)) options.stale_if_error = entry_random_.pick({Ms{300}, faults_.max_ttl / 2});
+  if (entry_random_.chance(500)) options.empty_ttl = entry_random_.pick(faults_.ttls);
+  return options;
 }
 
 }  // namespace geolru::sim
