@@ -25,11 +25,10 @@ std::pair<std::string, std::string> split(const std::string& text, const char* a
 }
 
 /// "NAME:FROM..TO" of a fault.
-template <typename Span>
-Span parse_span(const std::string& text, const char* shape, const char* fault) {
+PlannedSpan parse_span(const std::string& text, const char* shape, const char* fault) {
   const auto [name, times] = split(text, ":", shape);
   const auto [from, to] = split(times, "..", shape);
-  Span span{name, parse_time(from), parse_time(to)};
+  PlannedSpan span{name, parse_time(from), parse_time(to)};
   if (span.to <= span.from)
     throw std::invalid_argument("'" + text + "': the " + fault + " ends before it begins");
   return span;
@@ -39,12 +38,12 @@ Span parse_span(const std::string& text, const char* shape, const char* fault) {
 
 Us parse_time(const std::string& text) { return text::parse_duration(text, std::chrono::seconds{1}); }
 
-PlannedCut parse_cut(const std::string& text) {
-  return parse_span<PlannedCut>(text, "REGION:FROM..TO, as in eu-west:30s..60s", "cut");
+PlannedSpan parse_cut(const std::string& text) {
+  return parse_span(text, "REGION:FROM..TO, as in eu-west:30s..60s", "cut");
 }
 
-PlannedPause parse_pause(const std::string& text) {
-  return parse_span<PlannedPause>(text, "NODE:FROM..TO, as in eu-west-1:30s..35s", "pause");
+PlannedSpan parse_pause(const std::string& text) {
+  return parse_span(text, "NODE:FROM..TO, as in eu-west-1:30s..35s", "pause");
 }
 
 PlannedStop parse_stop(const std::string& text) {
@@ -81,10 +80,10 @@ class Run {
     }
     if (recorder) recorder->watch(world_);
     for (NodeId node = 0; node < world_.size(); ++node) world_.start(node);
-    for (const PlannedCut& cut : plan.cuts) schedule(cut);
+    for (const PlannedSpan& cut : plan.cuts) schedule_cut(cut);
     for (const PlannedStop& stop : plan.crashes) schedule_crash(stop);
     for (const PlannedStop& stop : plan.restarts) schedule_restart(stop);
-    for (const PlannedPause& pause : plan.pauses) schedule(pause);
+    for (const PlannedSpan& pause : plan.pauses) schedule_pause(pause);
   }
 
   Report operator()(CacheLoadOptions load_options, const std::function<void(double)>& progress) {
@@ -135,10 +134,10 @@ class Run {
     throw std::invalid_argument("no node '" + name + "'; there are" + all);
   }
 
-  void schedule(const PlannedCut& cut) {
+  void schedule_cut(const PlannedSpan& cut) {
     const auto& names = plan_.regions;
-    const auto it = std::find(names.begin(), names.end(), cut.region);
-    if (it == names.end()) throw std::invalid_argument("no region '" + cut.region + "' in this run");
+    const auto it = std::find(names.begin(), names.end(), cut.name);
+    if (it == names.end()) throw std::invalid_argument("no region '" + cut.name + "' in this run");
     const auto region = static_cast<std::size_t>(it - names.begin());
     world_.events().at(5s + cut.from, [this, region] {
       begin_fault("cut off " + plan_.regions[region]);
@@ -150,8 +149,8 @@ class Run {
     });
   }
 
-  void schedule(const PlannedPause& pause) {
-    const NodeId id = node(pause.node);
+  void schedule_pause(const PlannedSpan& pause) {
+    const NodeId id = node(pause.name);
     world_.events().at(5s + pause.from, [this, id, until = 5s + pause.to] {
       begin_fault("pause " + world_.name(id));
       world_.pause(id, until);

@@ -15,21 +15,16 @@
 
 namespace geolru::sim {
 
-/// A region is cut off from all others, from .. to.
-struct PlannedCut {
-  std::string region;
+/// A fault of a region or a node that lasts from .. to.
+struct PlannedSpan {
+  std::string name;
   Us from{0}, to{0};
 };
+
 struct PlannedStop {
   std::string node;
   Us at{0};
 };
-/// A node does nothing and hears nothing, from .. to. Its links stay open.
-struct PlannedPause {
-  std::string node;
-  Us from{0}, to{0};
-};
-
 struct Plan {
   std::uint64_t seed = 1;
   std::vector<std::string> regions{"eu-west", "us-east", "ap-northeast"};
@@ -46,17 +41,17 @@ struct Plan {
   std::size_t bytes_per_s = 0;
   bool fetches = true;  ///< A miss asks other nodes before its loader runs.
   gossip::Reach reach = gossip::Reach::automatic;
-  std::vector<PlannedCut> cuts;
+  std::vector<PlannedSpan> cuts;  ///< A region is cut off from all others.
   std::vector<PlannedStop> crashes, restarts;
-  std::vector<PlannedPause> pauses;
+  std::vector<PlannedSpan> pauses;  ///< A node does nothing and hears nothing. Its links stay open.
 };
 
 /// Parses a duration as the library does, and takes a bare number as seconds. Throws std::invalid_argument.
 [[nodiscard]] Us parse_time(const std::string& text);
 /// "REGION:FROM..TO", "NODE:AT" and "NODE:FROM..TO".
-[[nodiscard]] PlannedCut parse_cut(const std::string& text);
+[[nodiscard]] PlannedSpan parse_cut(const std::string& text);
 [[nodiscard]] PlannedStop parse_stop(const std::string& text);
-[[nodiscard]] PlannedPause parse_pause(const std::string& text);
+[[nodiscard]] PlannedSpan parse_pause(const std::string& text);
 
 /// Carries it out; nodes are named REGION-1, REGION-2 … Throws std::invalid_argument when the plan names what
 /// is not there. `progress` is told the share that is done; `transcript` and `recorder` may be null.

@@ -246,8 +246,8 @@ TEST_CASE("plan: nodes of a region take capacities in turn", "[sim][slow]") {
 TEST_CASE("plan: what is not of the form is refused", "[sim]") {
   for (const char* wrong : {"us-east-1", "us-east-1:5s", "us-east-1:5s..4s", "us-east-1:x..y", ":1s..2s"})
     REQUIRE_THROWS_AS(parse_pause(wrong), std::invalid_argument);
-  const PlannedPause pause = parse_pause("us-east-1:500ms..1m");
-  REQUIRE(pause.node == "us-east-1");
+  const PlannedSpan pause = parse_pause("us-east-1:500ms..1m");
+  REQUIRE(pause.name == "us-east-1");
   REQUIRE(pause.from == 500ms);
   REQUIRE(pause.to == 60s);
 }
