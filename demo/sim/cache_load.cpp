@@ -147,20 +147,12 @@ void CacheLoad::fill(Report& report) const {
   for (std::size_t i = 0; i < counts_.size(); ++i) {
     const ReadCounts& counts = counts_[i];
     RegionReport& region = report.regions[i];
-    region.gets = counts.gets;
-    region.sets = counts.sets;
-    region.by_this_node = counts.by_this_node;
-    region.by_neighbour = counts.by_neighbour;
-    region.by_other_region = counts.by_other_region;
-    region.by_loader = counts.by_loader;
+    static_cast<RequestCounts&>(region) = counts;
     region.fetched_near = summarise(counts.fetched_near);
     region.fetched_far = summarise(counts.fetched_far);
     region.read_time = summarise(counts.read_times);
     read_times.insert(read_times.end(), counts.read_times.begin(), counts.read_times.end());
-    region.loads = counts.loads;
-    region.duplicate_loads = counts.duplicate_loads;
     region.pooled_entries = pools_[i].capacity();
-    region.pooled_hits = counts.pooled_hits;
   }
   report.read_time = summarise(std::move(read_times));
 }

@@ -50,12 +50,8 @@ class CacheLoad final : public Watcher {
     bool is_loaded = false;  // This node has run the loader.
   };
   /// As in RegionReport.
-  struct ReadCounts {
-    std::uint64_t gets = 0, sets = 0;
-    std::uint64_t by_this_node = 0, by_neighbour = 0, by_other_region = 0, by_loader = 0;
+  struct ReadCounts : RequestCounts {
     std::vector<Us> fetched_near, fetched_far, read_times;
-    std::uint64_t loads = 0, duplicate_loads = 0;
-    std::uint64_t pooled_hits = 0;
   };
 
   void next_drawn(NodeId node);

@@ -16,23 +16,27 @@ struct Delays {
 };
 [[nodiscard]] Delays summarise(std::vector<Us> delays);
 
-struct RegionReport {
-  std::string name;
+/// The requests of one region.
+struct RequestCounts {
   std::uint64_t gets = 0;  ///< Reads, each a get_or_load.
   std::uint64_t sets = 0;  ///< Overwrites. Loads count apart.
   /// Reads by who answered them: the node that was asked, another one of the region, another region, the
   /// loader. The rest of `gets` was lost with its node, or still waited at the end.
   std::uint64_t by_this_node = 0, by_neighbour = 0, by_other_region = 0, by_loader = 0;
-  /// Fetches that found the value, from the miss until it was here, by the region of the node that sent it.
-  Delays fetched_near, fetched_far;
-  /// Answered reads, from the call to its return. That includes the loader and every wait, also one that found
-  /// nothing. A hit takes no time.
-  Delays read_time;
   /// Loaders that ran; and of them, those that began while another one of the region was loading that key.
   std::uint64_t loads = 0, duplicate_loads = 0;
   /// The result of the same requests at one exact LRU with the combined capacity of the region's running
   /// nodes: its final number of entries, and its hits. Both are 0 if a node is bounded by bytes alone.
   std::uint64_t pooled_entries = 0, pooled_hits = 0;
+};
+
+struct RegionReport : RequestCounts {
+  std::string name;
+  /// Fetches that found the value, from the miss until it was here, by the region of the node that sent it.
+  Delays fetched_near, fetched_far;
+  /// Answered reads, from the call to its return. That includes the loader and every wait, also one that found
+  /// nothing. A hit takes no time.
+  Delays read_time;
   std::uint64_t bytes_inside = 0;  ///< Of frames between two nodes of the region.
   unsigned nodes = 0;
   /// The most that other regions' writes may have been missing here, sampled every 100 ms.
