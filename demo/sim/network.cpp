@@ -55,7 +55,7 @@ std::optional<NodeId> Network::peer(NodeId from, LinkId link) const {
 }
 
 Us Network::delay(NodeId from, NodeId to) {
-  const Us base = one_way(from, to);
+  const Us base = options_.one_way[region_[from]][region_[to]];
   const auto jitter = static_cast<std::uint64_t>(base.count()) * options_.jitter_per_mille / 1000;
   const auto lag = lag_.find({from, to});
   return base + Us{static_cast<std::int64_t>(random_.below(jitter + 1))} +
@@ -77,14 +77,14 @@ void Network::knock(ConnectionId id, Address to, unsigned attempt) {
   const NodeId from = connection->ends[0].node;
   const auto target = hosts_.find(to);
   if (target && (is_cut(from, *target) || is_cut(*target, from))) {
-    if (attempt == knock_again.size()) return fail(id, "timed out");
+    if (attempt == knock_again.size()) return tell_gone(id, 0, "timed out");
     const Us pause = knock_again[attempt];
     events_.after(pause, [this, id, to = std::move(to), attempt] { knock(id, to, attempt + 1); });
     return;
   }
   if (!target || !hosts_.incarnation(*target)) {
     const Us back = target ? delay(from, *target) * 2 : Us{1'000};
-    events_.after(back, [this, id] { fail(id, "connection refused"); });
+    events_.after(back, [this, id] { tell_gone(id, 0, "connection refused"); });
     return;
   }
   events_.after(delay(from, *target), [this, id, at = *target] { welcome(id, at); });
@@ -93,7 +93,7 @@ void Network::knock(ConnectionId id, Address to, unsigned attempt) {
 void Network::welcome(ConnectionId id, NodeId at) {
   Connection* connection = connections_[id].get();
   if (!connection || !alive(connection->ends[0])) return;
-  if (!hosts_.incarnation(at)) return fail(id, "connection refused");
+  if (!hosts_.incarnation(at)) return tell_gone(id, 0, "connection refused");
   if (hosts_.ready_at(at) > events_.now()) {
     events_.at(hosts_.ready_at(at), [this, id, at] { welcome(id, at); });
     return;
@@ -111,8 +111,6 @@ void Network::welcome(ConnectionId id, NodeId at) {
   });
   hosts_.drain(at);
 }
-
-void Network::fail(ConnectionId id, const std::string& reason) { tell_gone(id, 0, events_.now(), reason); }
 
 void Network::send(NodeId from, LinkId link, const Frame& frame) {
   if (!links_[from].contains(link)) return;
@@ -245,7 +243,7 @@ void Network::deliver(ConnectionId id, unsigned side, const Item& item) {
     // overtaken.
     const auto incarnation = hosts_.incarnation(reader.node);
     if (item.frame && incarnation && incarnation != reader.incarnation)
-      tell_gone(id, side, events_.now() + delay(reader.node, from), "connection reset");
+      tell_gone(id, side, "connection reset", delay(reader.node, from));
     return;
   }
   if (!item.frame) {
@@ -257,13 +255,13 @@ void Network::deliver(ConnectionId id, unsigned side, const Item& item) {
   hosts_.receive(reader.node, from, reader.link, item.frame);
 }
 
-void Network::tell_gone(ConnectionId id, unsigned side, Us when, const std::string& reason) {
+void Network::tell_gone(ConnectionId id, unsigned side, const std::string& reason, Us after) {
   Connection* connection = connections_[id].get();
   if (!connection) return;
   const End end = connection->ends[side];
   if (!alive(end)) return;
-  if (const Us ready = std::max(when, hosts_.ready_at(end.node)); ready > events_.now()) {
-    events_.at(ready, [this, id, side, reason] { tell_gone(id, side, events_.now(), reason); });
+  if (const Us ready = std::max(events_.now() + after, hosts_.ready_at(end.node)); ready > events_.now()) {
+    events_.at(ready, [this, id, side, reason] { tell_gone(id, side, reason); });
     return;
   }
   close_end(id, side);
@@ -306,11 +304,6 @@ void Network::set_read_rate(NodeId node, std::size_t bytes_per_s) {
   }
 }
 
-void Network::set_lag(NodeId from, NodeId to, Us lag) {
-  lag_.erase({from, to});
-  if (lag > Us{0}) lag_.emplace(std::pair{from, to}, lag);
-}
-
 void Network::heal_all() {
   lag_.clear();
   while (!cut_.empty()) heal(cut_.begin()->first, cut_.begin()->second);
@@ -326,8 +319,8 @@ void Network::reset_one(std::uint64_t n) {
 }
 
 void Network::reset(ConnectionId id) {
-  tell_gone(id, 0, events_.now(), "connection reset");
-  tell_gone(id, 1, events_.now(), "connection reset");
+  tell_gone(id, 0, "connection reset");
+  tell_gone(id, 1, "connection reset");
 }
 
 void Network::host_gone(NodeId node, bool peers_learn) {
@@ -341,7 +334,7 @@ void Network::host_gone(NodeId node, bool peers_learn) {
       if (!alive(connection->ends[1 - side])) {
         connections_[id].reset();
       } else if (peers_learn && !is_cut(node, peer)) {
-        tell_gone(id, 1 - side, events_.now() + delay(node, peer), "connection reset");
+        tell_gone(id, 1 - side, "connection reset", delay(node, peer));
       }
     }
   }

@@ -70,7 +70,7 @@ class Network {
   void heal_all();
   [[nodiscard]] bool is_cut(NodeId from, NodeId to) const { return cut_.count({from, to}) != 0; }
   /// Adds to the delay from `from` to `to`. Frames of one connection stay in order; others may overtake them.
-  void set_lag(NodeId from, NodeId to, Us lag);
+  void set_lag(NodeId from, NodeId to, Us lag) { lag_[{from, to}] = lag; }
   /// From now on a connection is reset once it has delivered so many bytes in one direction; 0: it lasts.
   void set_link_bytes(std::size_t most) { link_bytes_ = most; }
   /// Resets the n-th open connection, counted round. Does nothing if there is none.
@@ -97,9 +97,6 @@ class Network {
   /// Bytes of the largest frame.
   [[nodiscard]] std::size_t frame_max() const { return frame_max_; }
   [[nodiscard]] std::optional<NodeId> peer(NodeId from, LinkId link) const;
-  [[nodiscard]] Us one_way(NodeId from, NodeId to) const {
-    return options_.one_way[region_[from]][region_[to]];
-  }
 
  private:
   using ConnectionId = std::uint32_t;
@@ -137,7 +134,6 @@ class Network {
   }
   void knock(ConnectionId id, Address to, unsigned attempt);
   void welcome(ConnectionId id, NodeId at);
-  void fail(ConnectionId id, const std::string& reason);
   void pump(ConnectionId id, unsigned side);
   void schedule_arrival(ConnectionId id, unsigned side, Us when);
   void hear(ConnectionId id, unsigned side);
@@ -145,7 +141,7 @@ class Network {
   void deliver(ConnectionId id, unsigned side, const Item& item);
   void took(ConnectionId id, unsigned side);
   void reset(ConnectionId id);
-  void tell_gone(ConnectionId id, unsigned side, Us when, const std::string& reason);
+  void tell_gone(ConnectionId id, unsigned side, const std::string& reason, Us after = Us{0});
   void close_end(ConnectionId id, unsigned side);
 
   EventQueue& events_;
