@@ -285,116 +285,83 @@ int run_seeds(const Arguments& arguments) {
 
 void add_plan_options(CLI::App& app, Arguments& arguments) {
   Plan& plan = arguments.plan;
-  const char* cluster = "Cluster";
-  const char* load = "Load";
-  const char* faults = "Faults";
-  app.add_option("--regions", plan.regions, "Regions, separated by commas; see --list-regions")
+  const auto add_with_default = [&app](const char* name, auto& value, const char* help) {
+    return app.add_option(name, value, help)->capture_default_str();
+  };
+  const std::string general_group = app.option_defaults()->get_group();
+
+  app.option_defaults()->group("Cluster");
+  add_with_default("--regions", plan.regions, "Regions, separated by commas; see --list-regions")
       ->transform([](const std::string& name) { return text::lower(text::trim(name)); })
-      ->delimiter(',')
-      ->capture_default_str()
-      ->group(cluster);
-  app.add_option("--nodes-per-region", plan.nodes_per_region, "Nodes in each region")
+      ->delimiter(',');
+  add_with_default("--nodes-per-region", plan.nodes_per_region, "Nodes in each region")
       ->transform(a_count())
-      ->check(CLI::Range(1, 100))
-      ->capture_default_str()
-      ->group(cluster);
-  app.add_option("--capacity-bytes", plan.capacity_bytes,
-                 "Of each node, everything included. Of several, separated by commas, the nodes of a "
-                 "region take one "
-                 "each, in turn")
+      ->check(CLI::Range(1, 100));
+  add_with_default("--capacity-bytes", plan.capacity_bytes,
+                   "Of each node, everything included. Of several, separated by commas, the nodes of a "
+                   "region take one "
+                   "each, in turn")
       ->transform(a_size())
       ->type_name("SIZE")
       ->delimiter(',')
-      ->check(CLI::PositiveNumber)
-      ->capture_default_str()
-      ->group(cluster);
-  app.add_option("--capacity-entries", plan.capacity_entries,
-                 "Of each node, or several as above; 0: bounded by bytes alone")
+      ->check(CLI::PositiveNumber);
+  add_with_default("--capacity-entries", plan.capacity_entries,
+                   "Of each node, or several as above; 0: bounded by bytes alone")
       ->transform(a_count())
-      ->delimiter(',')
-      ->capture_default_str()
-      ->group(cluster);
-  app.add_option("--copies", plan.copies,
-                 "Nodes of a region that keep a key for the others; 0: all keep every key")
-      ->transform(a_count())
-      ->capture_default_str()
-      ->group(cluster);
-  app.add_option("--bandwidth", plan.bytes_per_s, "Bytes per second of each connection; 0: unlimited")
+      ->delimiter(',');
+  add_with_default("--copies", plan.copies,
+                   "Nodes of a region that keep a key for the others; 0: all keep every key")
+      ->transform(a_count());
+  add_with_default("--bandwidth", plan.bytes_per_s, "Bytes per second of each connection; 0: unlimited")
       ->transform(a_size())
-      ->type_name("SIZE")
-      ->capture_default_str()
-      ->group(cluster);
-  app.add_flag("!--no-fetches", plan.fetches, "A miss asks no other node: its loader runs at once")
-      ->group(cluster);
+      ->type_name("SIZE");
+  app.add_flag("!--no-fetches", plan.fetches, "A miss asks no other node: its loader runs at once");
   app.add_option_function<std::string>(
          "--reach", [&plan](const std::string& name) { plan.reach = reach_named(name); },
          "Whether a miss waits for another region: automatic (the default), region or everywhere")
-      ->type_name("REACH")
-      ->group(cluster);
+      ->type_name("REACH");
+
+  app.option_defaults()->group("Load");
   app.add_option("--trace", plan.trace,
                  "Requests from a file (key size ttl t_ms), plain, gzip or zstd, instead of Zipf")
-      ->check(CLI::ExistingFile)
-      ->group(load);
-  app.add_option("--speed", plan.load.trace_speed,
-                 "How much faster than recorded a trace with times is played")
+      ->check(CLI::ExistingFile);
+  add_with_default("--speed", plan.load.trace_speed,
+                   "How much faster than recorded a trace with times is played")
       ->transform(a_number())
-      ->check(CLI::PositiveNumber)
-      ->capture_default_str()
-      ->group(load);
-  app.add_option("--keys", plan.load.keys, "Keys of the Zipf load")
+      ->check(CLI::PositiveNumber);
+  add_with_default("--keys", plan.load.keys, "Keys of the Zipf load")
       ->transform(a_count())
-      ->check(CLI::Range(1, 10'000'000))
-      ->capture_default_str()
-      ->group(load);
-  app.add_option("--zipf", plan.load.zipf, "Its exponent")
+      ->check(CLI::Range(1, 10'000'000));
+  add_with_default("--zipf", plan.load.zipf, "Its exponent")
       ->transform(a_number())
-      ->check(CLI::Range(0.0, 5.0))
-      ->capture_default_str()
-      ->group(load);
-  app.add_option("--rate", plan.load.operations_per_s, "Operations per second of each node")
+      ->check(CLI::Range(0.0, 5.0));
+  add_with_default("--rate", plan.load.operations_per_s, "Operations per second of each node")
       ->transform(a_number())
-      ->check(CLI::Range(1e-6, 1e6))
-      ->capture_default_str()
-      ->group(load);
-  app.add_option("--writes", plan.load.writes_per_mille, "Per mille of operations that overwrite")
+      ->check(CLI::Range(1e-6, 1e6));
+  add_with_default("--writes", plan.load.writes_per_mille, "Per mille of operations that overwrite")
       ->transform(a_count())
-      ->check(CLI::Range(0, 1000))
-      ->capture_default_str()
-      ->group(load);
-  app.add_option("--value-bytes", plan.load.value_bytes, "Size of the Zipf load's values")
+      ->check(CLI::Range(0, 1000));
+  add_with_default("--value-bytes", plan.load.value_bytes, "Size of the Zipf load's values")
       ->transform(a_size())
       ->type_name("SIZE")
-      ->check(CLI::Range(0, 8 * 1024 * 1024))
-      ->capture_default_str()
-      ->group(load);
-  app.add_option("--load-ms", arguments.load_ms, "How long a loader takes, in milliseconds of virtual time")
+      ->check(CLI::Range(0, 8 * 1024 * 1024));
+  add_with_default("--load-ms", arguments.load_ms, "How long a loader takes, in milliseconds of virtual time")
       ->transform(
           read_by([](const std::string& value) { return text::parse_milliseconds(value, Ms{1}).count(); }))
-      ->check(CLI::Range(0, 3'600'000))
-      ->capture_default_str()
-      ->group(load);
-  app.add_option("--ttl", arguments.ttl, "Time to live where a trace has none")
-      ->type_name("DURATION")
-      ->capture_default_str()
-      ->group(load);
-  app.add_option(
-         "--warm-up", arguments.warm_up,
-         "Virtual time under load before anything is counted; times of faults are since its beginning")
-      ->type_name("DURATION")
-      ->capture_default_str()
-      ->group(load);
-  app.add_option("--duration", arguments.duration, "Virtual time after that")
-      ->type_name("DURATION")
-      ->capture_default_str()
-      ->group(load);
-  app.add_option("--cut", arguments.cuts, "REGION:FROM..TO: cut off from all others; may be repeated")
-      ->group(faults);
-  app.add_option("--crash", arguments.crashes, "NODE:AT, NODE being REGION-NUMBER; may be repeated")
-      ->group(faults);
-  app.add_option("--restart", arguments.restarts, "NODE:AT: with an empty store; may be repeated")
-      ->group(faults);
-  app.add_option("--pause", arguments.pauses, "NODE:FROM..TO: stopped, as by SIGSTOP; may be repeated")
-      ->group(faults);
+      ->check(CLI::Range(0, 3'600'000));
+  add_with_default("--ttl", arguments.ttl, "Time to live where a trace has none")->type_name("DURATION");
+  add_with_default(
+      "--warm-up", arguments.warm_up,
+      "Virtual time under load before anything is counted; times of faults are since its beginning")
+      ->type_name("DURATION");
+  add_with_default("--duration", arguments.duration, "Virtual time after that")->type_name("DURATION");
+
+  app.option_defaults()->group("Faults");
+  app.add_option("--cut", arguments.cuts, "REGION:FROM..TO: cut off from all others; may be repeated");
+  app.add_option("--crash", arguments.crashes, "NODE:AT, NODE being REGION-NUMBER; may be repeated");
+  app.add_option("--restart", arguments.restarts, "NODE:AT: with an empty store; may be repeated");
+  app.add_option("--pause", arguments.pauses, "NODE:FROM..TO: stopped, as by SIGSTOP; may be repeated");
+  app.option_defaults()->group(general_group);
 }
 
 int run(int argc, char** argv) {
