@@ -21,8 +21,10 @@ void LeaseChecker::claims(NodeId node, KeyHash hash, gossip::ClaimId id) {
                           .membership = is_prompt_ ? membership(world_.region(node)) : std::nullopt});
 }
 
-void LeaseChecker::claimed(NodeId node, const gossip::Claimed& claimed) {
-  const auto found = std::ranges::find(waits_[node], claimed.id, &Wait::id);
+void LeaseChecker::decided(NodeId node, const gossip::Output& output) {
+  const auto* claimed = std::get_if<gossip::Claimed>(&output);
+  if (claimed == nullptr || claimed->answer == gossip::Claimed::Answer::taken) return;
+  const auto found = std::ranges::find(waits_[node], claimed->id, &Wait::id);
   if (found == waits_[node].end()) return;
   Wait wait = *found;
   waits_[node].erase(found);
@@ -30,8 +32,8 @@ void LeaseChecker::claimed(NodeId node, const gossip::Claimed& claimed) {
   if (wait.membership && wait.loads > 2)
     checker_.fail("Rounds", node,
                   "a reader has waited for " + std::to_string(wait.loads) + " loads of others");
-  if (claimed.answer == gossip::Claimed::Answer::granted) check_grant(node, wait);
-  if (claimed.answer == gossip::Claimed::Answer::shared) check_shared(node, wait, claimed.value);
+  if (claimed->answer == gossip::Claimed::Answer::granted) check_grant(node, wait);
+  if (claimed->answer == gossip::Claimed::Answer::shared) check_shared(node, wait, claimed->value);
 }
 
 void LeaseChecker::check_grant(NodeId node, const Wait& wait) {

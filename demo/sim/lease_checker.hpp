@@ -21,7 +21,7 @@ class LeaseChecker final : public RuleChecker {
       : RuleChecker{world, checker}, is_prompt_{is_prompt} {}
 
   void claims(NodeId node, KeyHash hash, gossip::ClaimId id) override;
-  void claimed(NodeId node, const gossip::Claimed& claimed) override;
+  void decided(NodeId node, const gossip::Output& output) override;
   void ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id, const gossip::LoadResult& result) override;
   void stepped(NodeId node) override;
   void crashing(NodeId node) override;

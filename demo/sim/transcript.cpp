@@ -50,6 +50,10 @@ void Transcript::decided(NodeId node, const gossip::Output& output) {
   } else if (const auto* log = std::get_if<gossip::Log>(&output)) {
     mix_all(log->severity);
     mix_text(log->text);
+    constexpr std::array severities{"debug", "info", "warning", "error"};
+    if (out_)
+      line() << world_.name(node) << ": [" << severities[static_cast<std::size_t>(log->severity)] << "] "
+             << log->text << "\n";
   } else if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) {
     mix_all(ended->hash, ended->found);
   } else if (const auto* decision = std::get_if<gossip::Decision>(&output)) {
@@ -60,6 +64,11 @@ void Transcript::decided(NodeId node, const gossip::Output& output) {
     const auto& claimed = std::get<gossip::Claimed>(output);
     mix_all(claimed.hash, claimed.answer, claimed.id, claimed.was_fetched);
     if (claimed.value) mix_text(claimed.value->value());
+    constexpr std::array answers{" is granted the right to load ", " is told of a value of ",
+                                 " loads for itself ", " takes the result of another load of "};
+    if (out_ && claimed.answer != gossip::Claimed::Answer::taken)
+      line() << world_.name(node) << answers[static_cast<std::size_t>(claimed.answer)] << key(claimed.hash)
+             << "\n";
   }
 }
 
@@ -104,14 +113,6 @@ void Transcript::claims(NodeId node, KeyHash hash, gossip::ClaimId) {
   if (out_) line() << world_.name(node) << ": wants to load " << key(hash) << "\n";
 }
 
-void Transcript::claimed(NodeId node, const gossip::Claimed& claimed) {
-  constexpr std::array answers{" is granted the right to load ", " is told of a value of ",
-                               " loads for itself ", " takes the result of another load of "};
-  if (out_)
-    line() << world_.name(node) << answers[static_cast<std::size_t>(claimed.answer)] << key(claimed.hash)
-           << "\n";
-}
-
 void Transcript::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId, const gossip::LoadResult&) {
   if (out_) line() << world_.name(node) << ": needs the right to load " << key(hash) << " no more\n";
 }
@@ -147,12 +148,6 @@ void Transcript::started(NodeId node) {
   origins_[self] =
       world_.name(node) + (world_.incarnations(node) > 1 ? std::to_string(world_.incarnations(node)) : "");
   if (out_) line() << world_.name(node) << ": started as " << origins_[self] << "\n";
-}
-
-void Transcript::said(NodeId node, gossip::Severity severity, const std::string& text) {
-  static constexpr const char* names[] = {"debug", "info", "warning", "error"};
-  if (out_)
-    line() << world_.name(node) << ": [" << names[static_cast<std::size_t>(severity)] << "] " << text << "\n";
 }
 
 void Transcript::happened(const std::string& what) {

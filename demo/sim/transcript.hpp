@@ -26,12 +26,10 @@ class Transcript final : public Watcher {
   [[nodiscard]] bool reads_all() const override { return out_ != nullptr; }
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
   void claims(NodeId node, KeyHash hash, gossip::ClaimId id) override;
-  void claimed(NodeId node, const gossip::Claimed& claimed) override;
   void ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id, const gossip::LoadResult& result) override;
   void decided(NodeId node, const gossip::Output& output) override;
   void crashing(NodeId node) override;
   void started(NodeId node) override;
-  void said(NodeId node, gossip::Severity severity, const std::string& text) override;
   void happened(const std::string& what) override;
   [[nodiscard]] bool sees_followers() const override { return true; }
 

@@ -19,9 +19,11 @@ class ResyncChecker final : public Watcher {
   }
 
  private:
-  void said(NodeId node, gossip::Severity, const std::string& line) override {
-    if (line.starts_with("resync with") && world_.engine(node).is_ready(world_.now_at(node)))
-      callers_.fail("One copy", node, line);
+  void decided(NodeId node, const gossip::Output& output) override {
+    const auto* log = std::get_if<gossip::Log>(&output);
+    if (log != nullptr && log->text.starts_with("resync with") &&
+        world_.engine(node).is_ready(world_.now_at(node)))
+      callers_.fail("One copy", node, log->text);
   }
 
   World& world_;

@@ -103,11 +103,9 @@ class Watcher {
   virtual void started(NodeId) {}
   virtual void lost_slot(NodeId) {}  ///< Its store has lost a slot, as by a bug, and has told nobody.
   virtual void claims(NodeId, KeyHash, gossip::ClaimId) {}  ///< The node asks for the lease on loading a key.
-  virtual void claimed(NodeId, const gossip::Claimed&) {}
   virtual void ends_claim(NodeId, KeyHash, gossip::ClaimId, const gossip::LoadResult&) {}
   virtual void delegates(NodeId, gossip::CallId, const gossip::Errand&) {
-  }  ///< The follower's engine gets it next.
-  virtual void said(NodeId, gossip::Severity, const std::string&) {}
+  }                                                      ///< The follower's engine gets it next.
   virtual void happened(const std::string& /*what*/) {}  ///< A fault, for people.
 };
 

@@ -96,14 +96,7 @@ void World::carry_out(NodeId id, gossip::Output& output) {
     return network_.dial(id, wish->link, wish->address);
   if (const auto* wish = std::get_if<gossip::Disconnect>(&output)) return network_.disconnect(id, wish->link);
   if (const auto* wish = std::get_if<gossip::Resolve>(&output)) return resolve(id, wish->name);
-  const auto* const claimed = std::get_if<gossip::Claimed>(&output);
-  if (claimed != nullptr && claimed->answer != gossip::Claimed::Answer::taken) {
-    for (Watcher* w : watchers_of(id)) w->claimed(id, *claimed);
-  }
   process(id).on_output(output);
-  if (const auto* log = std::get_if<gossip::Log>(&output)) {
-    for (Watcher* w : watchers_of(id)) w->said(id, log->severity, log->text);
-  }
 }
 
 void World::act(NodeId id, const std::function<void(gossip::Engine&, gossip::Now)>& input) {

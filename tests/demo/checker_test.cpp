@@ -332,7 +332,9 @@ TEST_CASE("checker: a second right to load a key is seen, and a wait past load_w
   const auto gets_right = [&](NodeId node) {
     const geolru::gossip::ClaimId id{node};
     checker.claims(node, key, id);
-    return violated([&] { checker.claimed(node, {key, geolru::gossip::Claimed::Answer::granted, id}); });
+    return violated([&] {
+      checker.decided(node, geolru::gossip::Claimed{key, geolru::gossip::Claimed::Answer::granted, id});
+    });
   };
   REQUIRE(gets_right(0) == "nothing");
   REQUIRE_THAT(gets_right(1), Catch::Matchers::ContainsSubstring("Rights"));
@@ -355,11 +357,11 @@ TEST_CASE("checker: a wait for a third load is seen, and a shared result that is
   LeaseChecker checker{world, cluster.checker(), true};
   const KeyHash key = world.hash("k");
   const auto takes_result = [&](std::uint64_t id) {
-    return violated([&] { checker.claimed(1, {key, Claimed::Answer::shared, ClaimId{id}}); });
+    return violated([&] { checker.decided(1, Claimed{key, Claimed::Answer::shared, ClaimId{id}}); });
   };
   const auto load = [&](std::uint64_t claims_meanwhile) {
     checker.claims(0, key, ClaimId{100});
-    checker.claimed(0, {key, Claimed::Answer::granted, ClaimId{100}});
+    checker.decided(0, Claimed{key, Claimed::Answer::granted, ClaimId{100}});
     world.events().run_until(world.now() + 10ms);
     checker.claims(1, key, ClaimId{claims_meanwhile});
     world.events().run_until(world.now() + 200ms);
