@@ -255,14 +255,14 @@ void Cluster::resyncs_beside_erasures() {
   // Links that each take some hundred kilobytes need a minute or two for all that there is.
   constexpr Us timeout = 300s;
   if (remembers(to) && faults_.max_ttl >= Ms{600'000}) {
-    for (unsigned i = 0; i < values; ++i) check_holds_within(timeout, to, "v" + std::to_string(i));
+    for (unsigned i = 0; i < values; ++i) {
+      const std::string key = "v" + std::to_string(i);
+      if (!world_.await(timeout, 1s, [&] { return world_.look_up(to, key).has_value(); }))
+        checker_.fail("Resync", to,
+                      "it does not come to hold \"" + key + "\", which its peer held all along");
+    }
   }
   world_.network().set_link_bytes(0);
-}
-
-void Cluster::check_holds_within(Us time, NodeId node, const std::string& key) {
-  if (!world_.await(time, 1s, [&] { return world_.look_up(node, key).has_value(); }))
-    checker_.fail("Resync", node, "it does not come to hold \"" + key + "\", which its peer held all along");
 }
 
 void Cluster::writes_with_clocks_apart() {

@@ -109,7 +109,6 @@ class Cluster {
   [[nodiscard]] Us drained_within() const;
   [[nodiscard]] Us apart_due() const;
   void check_covered_in_time(NodeId from, const Stamp& stamp);
-  void check_holds_within(Us time, NodeId node, const std::string& key);
 
   Faults faults_;
   Random seeds_{faults_.seed};

@@ -6,17 +6,6 @@
 namespace geolru::sim {
 namespace {
 
-/// Adds the members first, and then the followers.
-void start_fleet(World& world, const Faults& faults, const Fleet& fleet) {
-  for (unsigned i = 0; i < fleet.regions * (fleet.members + fleet.followers); ++i) {
-    NodeSpec spec = node_spec(faults, i % faults.nodes);
-    spec.serves_followers = true;
-    world.add(i < faults.nodes ? spec : follower_of(spec, i));
-  }
-  for (NodeId node = 0; node < world.size_with_followers(); ++node) world.start(node);
-  await_whole_regions(world);
-}
-
 Faults calm_fleet(std::uint64_t seed, Random& random) {
   Faults faults = Faults::none(seed);
   faults.regions = random.pick({1U, 1U, 2U});
@@ -77,7 +66,14 @@ double messages_per_confirmed_write(const Fleet& fleet) {
   faults.reserve_bytes = std::size_t{1} << 20;
   World world{world_options(faults)};
   Callers callers{world, "of a fleet"};
-  start_fleet(world, faults, fleet);
+  // The members come first, and then the followers.
+  for (unsigned i = 0; i < fleet.regions * (fleet.members + fleet.followers); ++i) {
+    NodeSpec spec = node_spec(faults, i % faults.nodes);
+    spec.serves_followers = true;
+    world.add(i < faults.nodes ? spec : follower_of(spec, i));
+  }
+  for (NodeId node = 0; node < world.size_with_followers(); ++node) world.start(node);
+  await_whole_regions(world);
   const auto messages_of = [&](Us time, const std::function<void()>& begin) {
     const std::uint64_t before = world.total_stats().frames_out;
     begin();

@@ -31,7 +31,6 @@ std::uint64_t LoadChecker::records_taken(NodeId node) const {
 }
 
 void LoadChecker::delivering(NodeId to, NodeId, const gossip::Received* received, const Frame&) {
-  if (!received) return;
   const auto* records = std::get_if<gossip::ReceivedRecords>(received);
   if (!records) return;
   NodeView& view = nodes_[to];

@@ -17,7 +17,6 @@ void Meter::delivering(NodeId to, NodeId from, const gossip::Received* received,
   const bool is_inside = world_.region(to) == world_.region(from);
   if (is_inside && to != from) by_region_[world_.region(to)].bytes_inside += frame->size();
   if (!is_inside && !bad_) crossings_.bytes += frame->size();
-  if (!received) return;
   const auto* records = std::get_if<gossip::ReceivedRecords>(received);
   if (!records) return;
   for (const auto& record : records->records) {
