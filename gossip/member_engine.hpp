@@ -1,5 +1,5 @@
-// gossip/member_engine.hpp – the engine of a member, or of a local cache. Its components are listed in the order
-// of their construction, and each knows only those before it. Not thread-safe.
+// gossip/member_engine.hpp – the engine of a member, or of a local cache. Its components are listed in the
+// order of their construction, and each knows only those before it. Not thread-safe.
 #pragma once
 
 #include "gossip/decide/deciding.hpp"
@@ -103,7 +103,7 @@ class MemberEngine final : public Engine, Component {
   ReadReports read_reports_{*state_, cluster_.ownership, fetcher_};
   FollowerLinks followers_{*state_, cluster_, replication_, sessions_};
   Serving serving_;
-  // Set by leave(). The member first dismisses its followers, and begins its own departure once they have gone.
+  // Set by leave(). The member first dismisses its followers, and departs once they have gone.
   std::optional<SteadyMs> leave_by_;
 };
 

@@ -1,4 +1,4 @@
-// lib/cache_impl.hpp – the parts of a Cache: its Core, and the threads, clock and files around it. Thread-safe.
+// lib/cache_impl.hpp – the parts of a Cache: its Core, and its threads, clock and files. Thread-safe.
 #pragma once
 
 #include <atomic>

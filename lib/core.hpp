@@ -1,7 +1,7 @@
 // lib/core.hpp – the store of a cache, and the state that its calls share. Thread-safe.
 //
-// A Core has no thread, socket or clock, and reaches the engine through a Port. So the simulator runs the same
-// operations as a Cache does, in virtual time.
+// A Core has no thread, socket or clock, and reaches the engine through a Port. So the simulator runs the
+// same operations as a Cache does, in virtual time.
 #pragma once
 
 #include <atomic>
@@ -58,7 +58,7 @@ class Core {
 
   /// Passes the result of a request to the call that waits for it. Ignores other outputs.
   void answer(const gossip::Output& output);
-  /// Called when the engine has stopped. Ends all waits for other nodes. Later calls are those of a local cache.
+  /// Called when the engine has stopped. Ends all waits for other nodes. The cache is local from then on.
   void close_calls();
 
   [[nodiscard]] Role& role() const { return *role_.load(std::memory_order_acquire); }
@@ -78,22 +78,22 @@ class Core {
   void note_wait(std::chrono::microseconds since) {
     waited_us += static_cast<std::uint64_t>((port.uptime() - since).count());
   }
-  /// Called after a hit, or with the entry that a miss has found. Returns an attempt if the caller should refresh it.
+  /// Takes a hit, or the entry that a miss has found. Returns an attempt if the caller should refresh it.
   [[nodiscard]] std::optional<Refreshes::Attempt> try_refresh(const crdt::Block& hit, bool is_found = false) {
     return is_closed() ? std::nullopt : refreshes.try_begin(hit, is_found);
   }
-  /// Called after a read of `key`. Returns an attempt if the caller should verify its entry, even a negative one.
+  /// Called after a read of `key`. Returns an attempt to verify its entry, which may be a negative one.
   [[nodiscard]] std::optional<Refreshes::Attempt> try_verify(std::string_view key, double share,
                                                              const crdt::Block* found = nullptr);
-  /// Treats the entry that a miss has found like a hit, since this node may never read it again. It may be null.
+  /// Treats what a miss has found like a hit, since this node may never read it again. `found` may be null.
   [[nodiscard]] std::optional<Refreshes::Attempt> try_renew(std::string_view key, const crdt::Block* found,
                                                             const SetOptions& options);
 
   /// Takes checked arguments.
   [[nodiscard]] gossip::CallRequest set_request(std::string_view key, std::string_view value,
                                                 const SetOptions& options);
-  /// Completes an atomic call with the terms of a new entry. Throws std::length_error for a key that is too long,
-  /// and std::invalid_argument for bad options.
+  /// Completes an atomic call with the terms of a new entry. Throws std::length_error for a key that is too
+  /// long, and std::invalid_argument for bad options.
   [[nodiscard]] gossip::CallRequest prepare(crdt::Operation operation, const AtomicOptions& options);
   /// Throws std::length_error if an atomic call with these terms cannot write a value of this size.
   void check_atomic_value(std::size_t bytes, const gossip::CallTerms& terms) const;
@@ -110,7 +110,7 @@ class Core {
   const bool replicated, confirms_writes, serves_followers;
   /// The defaults of atomic calls. Their `reach` is that of fetches too.
   const gossip::CallTerms defaults;
-  /// `peers_timeout` limits a member's fetch, and `fetch_timeout` the caller's wait for it. Zero turns fetches off.
+  /// `peers_timeout` limits a member's fetch, and `fetch_timeout` the caller's wait for it. Zero means none.
   const crdt::Ms load_wait, peers_timeout, fetch_timeout;
 
   Flights flights{store, port};
@@ -136,7 +136,7 @@ class Core {
   std::atomic<Role*> role_;
 };
 
-/// Throws std::invalid_argument if the tags of `entry`, which may be null, and `added` exceed the limit together.
+/// Throws std::invalid_argument if the tags of `entry`, which may be null, and `added` are too many together.
 void check_added_tags(const crdt::Block* entry, const crdt::Tags& added);
 
 }  // namespace geolru

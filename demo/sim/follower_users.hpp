@@ -10,8 +10,8 @@
 //              writes that returned earlier, by more than the clocks have differed.
 //   Kept       Every call ends. If links end only by goodbyes, every call is answered, and no set is lost.
 //   Atomic     An increment takes effect at most once, and exactly once while links end only by goodbyes.
-//   Updated    While links end only by goodbyes, an update sees its follower's last one unless that was evicted,
-//              and a touch lengthens that entry's life.
+//   Updated    While links end only by goodbyes, an update sees its follower's last one unless that was
+//              evicted, and a touch lengthens that entry's life.
 //
 // The members' users write the same keys. Each set that is confirmed makes its key a bystander.
 #pragma once

@@ -1,5 +1,5 @@
-// demo/sim/load_call.hpp – runs `get_or_load` and `get_or_load_many` on a simulated node, with a loader that takes
-// virtual time. Not thread-safe.
+// demo/sim/load_call.hpp – runs `get_or_load` and `get_or_load_many` on a simulated node, with a loader that
+// takes virtual time. Not thread-safe.
 #pragma once
 
 #include "demo/sim/world.hpp"

@@ -1,10 +1,10 @@
-// demo/sim/load_users.hpp – simulated users of `get_or_load` on members, who check what they are told. They share
-// loads, refresh, verify, load in batches and give up after `wait_at_most`. Not thread-safe.
+// demo/sim/load_users.hpp – simulated users of `get_or_load` on members, who check what they are told. They
+// share loads, refresh, verify, load in batches and give up after `wait_at_most`. Not thread-safe.
 //
-//   Current   No call returns a value that was read or written before a write of its key, an erase of its tag or a
-//             clear that the node had when the call began, unless that value has the later version. Nor does it
-//             return one that had expired by then.
-//   Patience  A call with `wait_at_most` that runs no loader ends by then, apart from its waits for other nodes.
+//   Current   No call returns a value that was read or written before a write of its key, an erase of its tag
+//             or a clear that the node had when the call began, unless that value has the later version. Nor
+//             does it return one that had expired by then.
+//   Patience  A call with `wait_at_most` that runs no loader ends by then, apart from waits for other nodes.
 #pragma once
 
 #include "demo/sim/entry_checker.hpp"

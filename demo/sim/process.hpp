@@ -1,5 +1,5 @@
-// demo/sim/process.hpp – the library's Core on a simulated node, with the engine and virtual time as its Port. It
-// polls the library's own operations, as a Sleeper or the Scheduler does in a Cache. Not thread-safe.
+// demo/sim/process.hpp – the library's Core on a simulated node, whose Port is the engine and virtual time.
+// It polls the library's operations, as a Sleeper or the Scheduler does in a Cache. Not thread-safe.
 #pragma once
 
 #include <map>
@@ -35,7 +35,7 @@ class Process final : gossip::Port, public Core {
   }
   /// Has a step polled at a time of the world. `waker` must be that of a step.
   static void wake_at(Waker& waker, Us when);
-  /// Runs `action` in an event of its own, which may change the world, unless this process has stopped by then.
+  /// Runs `action` in an event of its own, which may change the world, unless this process has stopped.
   void later(std::function<void()> action);
   /// Reads a key like Cache::fetch. `then` gets null for a miss.
   void read(const std::string& key, FetchOptions options, std::function<void(const crdt::BlockRef&)> then);

@@ -1,5 +1,5 @@
-// demo/sim/world.hpp – a cluster in one process and in virtual time: the very calls, Engine and Store that run in
-// production, with clocks that lie and a network that fails. Serialised.
+// demo/sim/world.hpp – a cluster in one process and in virtual time: the very calls, Engine and Store that
+// run in production, with clocks that lie and a network that fails. Serialised.
 #pragma once
 
 #include <cstdint>

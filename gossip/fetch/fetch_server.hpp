@@ -1,5 +1,5 @@
-// gossip/fetch/fetch_server.hpp – answers the fetches of peers. For a peer in another region, it first has the
-// Fetcher search this region. Not thread-safe: the engine serialises all calls.
+// gossip/fetch/fetch_server.hpp – answers the fetches of peers. For a peer in another region, it first has
+// the Fetcher search this region. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <deque>

@@ -26,8 +26,8 @@ namespace geolru::gossip {
 
 class Fetcher : Component {
  public:
-  /// Called when search_region() can expect no more from the neighbours. `may_be_held` is true if a responsive
-  /// one has not answered.
+  /// Called when search_region() can expect no more from the neighbours. `may_be_held` is true if a
+  /// responsive one has not answered.
   using RegionSearched = std::function<void(Now, crdt::KeyHash, bool may_be_held)>;
 
   /// `is_joining` returns Health::joining.
@@ -81,8 +81,8 @@ class Fetcher : Component {
   }
   /// Called when a link closes. Fetches that waited only for that link try the next peer at the next tick.
   void forget(const Link& gone);
-  /// Starts or joins the fetch of a key from the neighbours, for a peer. Returns false if no neighbour is left to
-  /// ask. The caller must then have sources() send the requests.
+  /// Starts or joins the fetch of a key from the neighbours, for a peer. Returns false if no neighbour is
+  /// left to ask. The caller must then have sources() send the requests.
   bool search_region(Now now, crdt::KeyHash hash);
   [[nodiscard]] Sources& sources() { return sources_; }
   /// Returns true while this node joins or leaves, and so may have no link to some of its neighbours.

@@ -12,7 +12,7 @@
 
 namespace geolru::gossip {
 
-/// Returns the reason why a node with these options cannot link with the hello's sender, or nullopt if it can.
+/// Returns why a node with these options cannot link with the hello's sender, or nullopt if it can.
 [[nodiscard]] std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
                                             const crdt::StoreOptions& rules);
 

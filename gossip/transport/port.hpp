@@ -1,7 +1,7 @@
-// gossip/transport/port.hpp – all that the calls of a cache need of the engine and of time. Loop implements it
-// for real caches, and the simulator for its nodes. Thread-safe, and no method waits for another node.
+// gossip/transport/port.hpp – all that the calls of a cache need of the engine and of time. Loop implements
+// it for real caches, and the simulator for its nodes. Thread-safe, and no method waits for another node.
 //
-// The later results of the requests are outputs of the engine, which the implementation passes to Core::answer().
+// Later results of requests are outputs of the engine, which the implementation passes to Core::answer().
 #pragma once
 
 #include <functional>
@@ -30,8 +30,8 @@ class Port {
 
   // The following requests are those of the Engine methods of the same names.
 
-  /// Returns how many requests, from the front, were queued: none if the node is alone, and not all if the queue
-  /// fills up.
+  /// Returns how many requests, from the front, were queued: none if the node is alone, and not all if the
+  /// queue fills up.
   virtual std::size_t fetch(std::span<const FetchRequest> requests) = 0;
   /// Also reports if another node has the lease.
   virtual void claim(crdt::KeyHash hash, ClaimId id) = 0;

@@ -128,8 +128,8 @@ Frame build_packed(Init<Builder> init, std::size_t other_words, auto fill,
   return frame;
 }
 
-/// Builds a message with a batch of records. `fill_rest` fills the rest, and returns the place of the records.
-/// Packing saves about 100 bytes a message, which is not worth its time for many or large records.
+/// Builds a message with a batch of records. `fill_rest` fills the rest, and returns the place of the
+/// records. Packing saves about 100 bytes a message, which is not worth its time for many or large records.
 template <typename Builder>
 Frame build_with_records(Init<Builder> init, const std::vector<crdt::Outgoing>& records,
                          std::size_t other_words, bool may_pack, auto fill_rest) {

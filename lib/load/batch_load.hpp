@@ -1,9 +1,9 @@
-// lib/load/batch_load.hpp – one call's load of many keys, as a polled operation (see wakeup.hpp). Used by one thread
-// at a time.
+// lib/load/batch_load.hpp – one call's load of many keys, as a polled operation (see wakeup.hpp). Used by one
+// thread at a time.
 //
 // The call fetches its misses together, and loads the rest without leases. It first leads the flights that it
-// begins, and only then shares those of other callers. So two calls that want each other's keys never wait for
-// each other.
+// begins, and only then shares those of other callers. So two calls that want each other's keys never wait
+// for each other.
 #pragma once
 
 #include "lib/load/fetching.hpp"
@@ -27,7 +27,7 @@ class BatchLoad {
   BatchLoad(Core& core, std::vector<Miss> misses, std::vector<DueHit> due, const SetOptions& options,
             Waker& waker);
 
-  /// Finishes when the call has its results, or must run the loader for led(). Throws the error of a shared flight.
+  /// Finishes when the call has its results, or must run the loader for led(). Throws a flight's error.
   [[nodiscard]] Poll advance(Flights::Sharing sharing);
   [[nodiscard]] std::span<KeyLoad* const> led() const { return led_; }
   /// While advance() waits for another call's flight, returns the load that shares it.
@@ -54,7 +54,7 @@ class BatchLoad {
   std::vector<std::unique_ptr<KeyLoad>>
       loads_;  // The loads of this round. The next has those without a result.
   std::vector<KeyLoad*> led_;
-  // How many of `loads_` have joined and shared their flights, and how many of `led_` have the permission to load.
+  // How many of `loads_` have joined and shared their flights, and how many of `led_` may load.
   std::size_t joined_ = 0, shared_ = 0, permitted_ = 0;
   bool has_led_all_ = false;
 };

@@ -5,8 +5,8 @@
 namespace geolru {
 namespace {
 
-/// Blocks until `load` has its result or must run its loader. `sharer()` returns the load that waits for another
-/// call's flight, or null.
+/// Blocks until `load` has its result or must run its loader. `sharer()` returns the load that waits for
+/// another call's flight, or null.
 void await_turn_to_load(auto& load, auto sharer, const SetOptions& options, Sleeper& sleeper) {
   // A thread that flights may depend on must not wait for them without a timeout.
   const bool may_deadlock = !options.wait_at_most && Scheduler::depends_on_this_thread();

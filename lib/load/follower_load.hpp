@@ -1,6 +1,6 @@
-// lib/load/follower_load.hpp – loads a key on a follower. Its member holds the key's lease, gives the follower a
-// grant to run the loader, and stores the result. The follower's own crdt::Load only tells whether a write has
-// overtaken the load. Used by one thread at a time.
+// lib/load/follower_load.hpp – loads a key on a follower. Its member holds the key's lease, gives the
+// follower a grant to run the loader, and stores the result. The follower's own crdt::Load only tells whether
+// a write has overtaken the load. Used by one thread at a time.
 #pragma once
 
 #include "lib/atomic/operations.hpp"

@@ -1,5 +1,5 @@
-// lib/load/member_load.hpp – loads a key on a member or a local cache. If neighbours or followers may load the same
-// key, the loader runs under the key's lease. Used by one thread at a time.
+// lib/load/member_load.hpp – loads a key on a member or a local cache. If neighbours or followers may load
+// the same key, the loader runs under the key's lease. Used by one thread at a time.
 #pragma once
 
 #include "lib/load/fetching.hpp"

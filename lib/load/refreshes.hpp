@@ -32,8 +32,8 @@ class Refreshes {
 
     /// The entry that is refreshed.
     [[nodiscard]] const crdt::Block& held() const { return *held_; }
-    /// Returns whether the store still serves that entry. An entry that the call has found on another node may
-    /// not fit this one, and counts until the node learns of a later write.
+    /// Returns whether the store still serves that entry. An entry that the call has found on another node
+    /// may not fit this one, and counts until the node learns of a later write.
     [[nodiscard]] bool is_needed() const;
     [[nodiscard]] std::optional<Verifications::Round> verification() const { return verification_; }
 
@@ -54,7 +54,8 @@ class Refreshes {
 
   Refreshes(crdt::CallerStore& store, const gossip::Port& port) : store_{store}, port_{port} {}
 
-  /// Called for a hit, or an entry that a miss has found. Returns nullopt unless the entry is due and the caller should refresh it.
+  /// Called for a hit, or an entry that a miss has found. Returns nullopt unless the entry is due and the
+  /// caller should refresh it.
   [[nodiscard]] std::optional<Attempt> try_begin(const crdt::Block& hit, bool is_found);
   [[nodiscard]] Attempt begin_verification(const crdt::Block& hit, Verifications::Round round,
                                            bool is_found) {

@@ -52,7 +52,7 @@ class Updating {
   Result written_;
 };
 
-/// Has the member change an entry's TTL, unless the follower's copy shows that this would add less than `slack`.
+/// Has the member change an entry's TTL, unless the copy here shows that this would add less than `slack`.
 class Touching {
  public:
   using Result = crdt::BlockRef;

@@ -141,9 +141,9 @@ class MemberRole final : public Role {
     return write;
   }
 
-  /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies `bytes_of(i)`
-  /// bytes. The engine is woken after each batch. Only one writer is told to wake it, and concurrent writers rely
-  /// on that writer.
+  /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies
+  /// `bytes_of(i)` bytes. The engine is woken after each batch. Only one writer is told to wake it, and
+  /// concurrent writers rely on that writer.
   template <typename KeyOf, typename BytesOf, typename Write>
   crdt::Stamp write_many(std::size_t count, KeyOf key_of, BytesOf bytes_of, Write write) {
     crdt::Written last;

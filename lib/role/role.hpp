@@ -1,8 +1,8 @@
 // lib/role/role.hpp – the steps of a cache's calls that differ between a member and a follower. Thread-safe.
 //
-// A member writes to its own store, and hears of every write. A follower holds only what it has read, and has a
-// member execute its calls. A local cache is a member without peers, and so is any cache once it is closed. The
-// methods take checked arguments. Unless their comments say otherwise, they may block.
+// A member writes to its own store, and hears of every write. A follower holds only what it has read, and has
+// a member execute its calls. A local cache is a member without peers, and so is any cache once it is closed.
+// The methods take checked arguments. Unless their comments say otherwise, they may block.
 #pragma once
 
 #include <geolru/cache.hpp>
@@ -55,7 +55,7 @@ class Role {
   [[nodiscard]] virtual bool may_return(const gossip::FetchEnded& ended) = 0;
   /// Asks other nodes for a value, for the benefit of later reads.
   virtual void fetch_in_background(std::string_view key) = 0;
-  /// Returns a load that gets its permission and stores its result in this role's way. See KeyLoad's constructor.
+  /// Returns a load that gets its permission and stores its result in this role's way. See KeyLoad.
   [[nodiscard]] virtual std::unique_ptr<KeyLoad> load(
       const Miss& miss, const SetOptions& options, Waker& waker,
       std::optional<Refreshes::Attempt> refresh = std::nullopt) = 0;

@@ -1,5 +1,5 @@
-// bindings/python/core/shelf.cpp – the hits of `cached(copy=False)`. `geolru._decorator._shelf` keeps decoded objects in
-// a dict of rows. A row is a list of a `_core.Witness`, which names the entry, and the entry's object.
+// bindings/python/core/shelf.cpp – the hits of `cached(copy=False)`. `_shelf.py` keeps decoded objects in a
+// dict of rows. A row is a list of a `_core.Witness`, which names the entry, and the entry's object.
 #include "bindings/python/core/node.hpp"
 
 #include <memory>
