@@ -267,6 +267,35 @@ TEST_CASE("follower: a refresh replaces the member's value, and a stale one stan
   CHECK(text_of_read(fleet.two.get_or_load("stale", fail, {.stale_if_error = 100s})) == "old");
 }
 
+TEST_CASE("follower: a stale value that it cannot hold stands in for an error, unless it is erased meanwhile",
+          "[lib][net]") {
+  Followed fleet;
+  Options options = fleet.of_follower();
+  options.follower_bytes = 64 << 10;
+  Cache small{options};
+  REQUIRE(small.wait_ready(60s));
+  fleet.member->set("k", std::string(100 << 10, 'v'), {.ttl = 10ms, .stale_if_error = 100s});
+  REQUIRE(eventually([&] { return !fleet.member->contains("k"); }));
+  bool erases = false;
+  const auto fail = [&](std::string_view key) -> std::string {
+    if (erases) fleet.member->erase(key);
+    throw std::runtime_error{"down"};
+  };
+  CHECK(small.get_or_load("k", fail, {.stale_if_error = 100s}));
+  erases = true;
+  CHECK_THROWS_WITH(small.get_or_load("k", fail, {.stale_if_error = 100s}), "down");
+}
+
+TEST_CASE("follower: an update begins again if another write comes between", "[lib][net]") {
+  Followed fleet;
+  fleet.one.set("k", "a");
+  fleet.one.update("k", [&](std::optional<std::string_view> held) {
+    if (held == "a") fleet.two.set("k", "b");
+    return std::string{held.value_or("-")} + "!";
+  });
+  CHECK(text_of_read(fleet.member->get("k")) == "b!");
+}
+
 TEST_CASE("follower: a new one learns which namespaces were erased", "[lib][net]") {
   Followed fleet;
   fleet.one.set("k", "v");
