@@ -20,13 +20,14 @@ std::optional<Verifications::Check> Verifications::try_begin(std::string_view ke
   const Suspect* const seen = find(hash);
   if (!is_due(seen) || (seen == nullptr && !is_drawn(share))) return std::nullopt;
   crdt::BlockRef held = found != nullptr ? crdt::BlockRef::share(found) : store_.get_held(key, now);
+  if (!held) return std::nullopt;  // The key stays a suspect, since the call may yet find it on another node.
 
   const crdt::Lock lock{mutex_};
   Suspect* const suspect = find(hash);
   if (now < next_check_at_.load() || suspect != seen || !is_due(suspect)) return std::nullopt;
-  const bool is_served = held && !held->is_hash() && held->fresh_until() > port_.wall();
+  const bool is_served = !held->is_hash() && held->fresh_until() > port_.wall();
   if (suspect != nullptr && (!is_served || suspect->as_of != held->as_of())) {
-    suspect->hash = crdt::KeyHash{};  // Frees the slot: the suspect entry is gone, stale or replaced.
+    suspect->hash = crdt::KeyHash{};  // Frees the slot: the suspect entry is stale or replaced.
     return std::nullopt;
   }
   if (!is_served) return std::nullopt;

@@ -286,6 +286,18 @@ TEST_CASE("follower: a stale value that it cannot hold stands in for an error, u
   CHECK_THROWS_WITH(small.get_or_load("k", fail, {.stale_if_error = 100s}), "down");
 }
 
+TEST_CASE("follower: it finds a missed erase of a value that it cannot hold", "[lib][net]") {
+  Followed fleet;
+  Options options = fleet.of_follower();
+  options.follower_bytes = 64 << 10;
+  Cache small{options};
+  REQUIRE(small.wait_ready(60s));
+  fleet.member->set("k", std::string(100 << 10, 'v'));
+  const auto load = [](std::string_view) { return std::string{"new"}; };
+  CHECK(eventually([&] { return text_of_read(small.get_or_load("k", load, {.verify_share = 1})) == "new"; }));
+  CHECK(small.stats().verify_mismatches == 1);
+}
+
 TEST_CASE("follower: an update begins again if another write comes between", "[lib][net]") {
   Followed fleet;
   fleet.one.set("k", "a");
