@@ -159,6 +159,14 @@ def test_the_first_read_of_a_due_value_refreshes_it(member, follower, refresh, i
     eventually(lambda: member["key"] == "new")
 
 
+def test_closing_a_follower_lets_its_refresh_finish(member, follower):
+    member.get_or_load("key", lambda key: "old", refresh_after=0.01)
+    time.sleep(0.05)
+    assert follower.get_or_load("key", lambda key: time.sleep(0.1) or "new") == "old"
+    follower.close()
+    assert member["key"] == "new"
+
+
 def test_no_asynchronous_call_blocks_the_event_loop(member, follower):
     @follower.cached(key="page", tags=list("12345678"))  # There is no room for the namespace's tag.
     async def page():

@@ -26,7 +26,7 @@ _LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
 # A node opens at a worker's first request. For this many seconds, a miss of a call that may wait anyway also
 # waits until the node is ready, so that the worker does not load what the cluster already holds.
 _JOINING_MAX = 1.0
-_JOINING_POLL = 0.005
+_POLL = 0.005
 
 _WORKERS_MAX = 4096
 
@@ -75,10 +75,13 @@ class Role(NamedTuple):
     is_ready_alone: bool  # The node becomes ready even if it finds no peer.
     writes_wait: bool  # A write waits for a member, which has applied `confirm_writes` before it answers.
     has_own_entries: bool  # The node can scan, and knows what it holds without asking a member.
+    # For so many seconds, `close` waits for refreshes on other threads. If all readers of a key are short
+    # jobs, no refresh would finish otherwise.
+    refresh_wait: float
 
 
-_MEMBER = Role(joins=True, is_ready_alone=True, writes_wait=False, has_own_entries=True)
-_FOLLOWER = Role(joins=False, is_ready_alone=False, writes_wait=True, has_own_entries=False)
+_MEMBER = Role(joins=True, is_ready_alone=True, writes_wait=False, has_own_entries=True, refresh_wait=0)
+_FOLLOWER = Role(joins=False, is_ready_alone=False, writes_wait=True, has_own_entries=False, refresh_wait=2)
 
 
 class Replica:
@@ -93,6 +96,7 @@ class Replica:
         self.empty_ttl = milliseconds("empty_ttl", summary["empty_ttl"])
         self.refresh_after = milliseconds("refresh_after", summary["refresh_after"] or 0) or None
         self.unshared_loads = 0  # Abandoned loads whose result could not be stored.
+        self.refreshes: set[object] = set()  # The loads that have left their refresh to another thread.
         self.stores_none = not isinstance(codec, Raw)
 
         self._is_green = not inspect.isbuiltin(threading.get_ident)  # gevent has patched the threads.
@@ -108,6 +112,9 @@ class Replica:
         self._joined_by = time.monotonic() + min(_JOINING_MAX, summary["connect_timeout"])
 
     def close(self) -> None:
+        deadline = time.monotonic() + self.role.refresh_wait
+        while self.refreshes and time.monotonic() < deadline:
+            time.sleep(_POLL)
         self.node.close()
         self.process.log.flush(timeout=1)
 
@@ -144,7 +151,7 @@ class Replica:
             if self.node.wait_ready(0):
                 self.is_joining = False
             else:
-                await asyncio.sleep(_JOINING_POLL)
+                await asyncio.sleep(_POLL)
 
     def fetch_many(self, keys: tuple[Key, ...], reach: Reach | None, codec: Codec | None) -> list[Any]:
         """Returns a value or MISSING for each key."""

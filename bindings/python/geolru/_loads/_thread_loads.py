@@ -16,7 +16,9 @@ from ._terms import NO_ROW, Compute, Terms
 
 class _ThreadLoad(Load):
     def _refresh(self, promise: _core.Promise | None) -> None:
-        if promise and not self._run_in_background(promise, False):
+        if not promise:
+            self.replica.refreshes.discard(self)
+        elif not self._run_in_background(promise, False):
             promise.abandon()
 
     def _run_in_background(self, promise: _core.Promise, is_awaited: bool) -> bool:
@@ -60,6 +62,7 @@ class _ThreadLoad(Load):
             self.has_left = True
             with self:
                 if self.replica.has_threads:  # Otherwise the refresh is dropped with the call.
+                    self.replica.refreshes.add(self)
                     self.call.listen(self.replica.mailbox, self._refresh)
             return self.held()
         with self, contextlib.closing(self.replica.blocking(self.call)) as events, self.waiting():
