@@ -9,6 +9,13 @@ namespace {
 /// This node may itself have stalled, and may not yet have read an answer that has arrived.
 constexpr Ms last_reading{10};
 
+/// A parting follower keeps no copy of an answer. It may have listed a later write of the key meanwhile, which
+/// this member never gets, and so never reports.
+FollowerUpdate without_row(FollowerUpdate answer) {
+  answer.has_row = false;
+  return answer;
+}
+
 }  // namespace
 
 void Following::receive(Now now, LinkId from, const Received& message) {
@@ -80,7 +87,11 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
                                                   call->second->second.phase == Call::Phase::confirming);
   copies_.on_update(now, update, is_answer ? std::optional{call->second->second.sent_at} : std::nullopt);
   if (update.epoch != 0) tell(now, errand::Noticed{update.epoch});
-  if (is_answer) on_answer(now, call->second, update);
+  if (is_answer && state_ == State::parting) {
+    on_answer(now, call->second, without_row(update));
+  } else if (is_answer) {
+    on_answer(now, call->second, update);
+  }
   if (answers_part(update)) on_part_answered(now, update);
   // A member that is cut off may yet crash with the writes, so they stay listed for as long as this node runs.
   listed_.release(now, update.released, update.is_cut_off && !leave_by_);

@@ -419,6 +419,25 @@ TEST_CASE("repetition: a long list goes out one part at a time, and other calls 
   }
 }
 
+TEST_CASE("repetition: a parting follower keeps no late answer that a listed write has replaced",
+          "[follow]") {
+  Repeating fleet;
+  Wires& wires = fleet.wires;
+  wires.set(fleet.first, "k", "old");
+  wires.run(1s);
+  wires.stall(fleet.first, fleet.follower);
+  wires.fetch(fleet.follower, "k", {.id = FetchId{1}});
+  wires.run(20ms);
+  wires.stall(fleet.follower, fleet.first);
+  wires.act(fleet.follower, [](Engine& engine, Now at) { engine.leave(at, 10s); });
+  fleet.set("k", "new");
+  fleet.await_calls();
+  wires.stall(fleet.first, fleet.follower, false);
+  wires.run(20ms);
+  REQUIRE(std::ranges::any_of(fleet.follower.fetched, &FetchEnded::found));
+  CHECK_FALSE(fleet.follower.store->get("k", wires.wall(fleet.follower)));
+}
+
 TEST_CASE("repetition: a part that comes late erases nothing", "[follow]") {
   Repeating fleet;
   Wires& wires = fleet.wires;

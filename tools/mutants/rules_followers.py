@@ -16,6 +16,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "call.operation, call.terms}", "call.operation, {.is_alone = true}}"),
     ("followers: values go with their link", "gossip/follow/following.cpp",
      "if (was_attached) store_.drop_copies(crdt::clear_hash);", ""),
+    ("followers: a parting one keeps no copies", "gossip/follow/following.cpp",
+     "  answer.has_row = false;\n", ""),
     ("followers: a lagging member is distrusted", "gossip/follow/follower_copies.cpp",
      "lacked_ = seen_;", ""),
     ("followers: a dropped row leaves a notice", "crdt/store/follower_rows.cpp",
