@@ -47,7 +47,7 @@ BY_NAMED_TESTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [("lib/load/key_load.cpp", "if (tag_erases_ <= outcome.load.tag_erases) return true;", "return true;")],
      ["lib tags: blocking calls load again"]),
     ("loads: a refresh does not wait for the loader of another node",
-     [("lib/load/member_load.cpp", "if (until && !is_lease_taken_) return until;", "if (until) return until;")],
+     [("lib/load/member_load.cpp", "(until && !is_lease_taken_)", "(until)")],
      ["lib refresh: one node of the region"]),
     ("store: the statistics ask the throttle",
      [("lib/observe/stats.cpp", "impl().throttle.delayed()", "0")],
