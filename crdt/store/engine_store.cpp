@@ -22,14 +22,15 @@ bool lacks_value(Shard& shard, const Known& known, WallMs now) {
          (known.absence() == Absence::never_came || known.absence() == Absence::doubtful);
 }
 
-/// Returns true if no forgotten write can beat `served`, which is the key's readable entry or null. Any such
-/// entry qualifies, unless its version is at or below the GC horizon that a pending resync will adopt.
+/// Returns true if `served`, the key's readable entry or null, shows that no forgotten write has ended `value`.
+/// It must have the value's tags, and be above the GC horizon that a pending resync will adopt.
 ///
 /// `apply` normally discards a value whose version is old enough to lose to a forgotten write. An amendment's
 /// version is about as old as the value that it amends, so without this exception `apply` would discard
 /// amended values whenever the sender lags a little.
-bool rules_out_forgotten(const Block* served, const GcFloor& gc_floor) {
-  return served != nullptr && !gc_floor.is_pending_for(served->as_of());
+bool rules_out_forgotten(const Block* served, const Block& value, const GcFloor& gc_floor) {
+  return served != nullptr && !gc_floor.is_pending_for(served->as_of()) &&
+         std::ranges::includes(served->attributes().tags(), value.attributes().tags());
 }
 
 /// Ends a change that `commit` runs, without a write and with this result.
@@ -90,8 +91,9 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
     follower_rows_.record_came(meta);
     if (is_outdated(rules)) return refuse(applied, Applied::outdated);
     const Known known = shard.find(key);
-    const bool is_doubtful = meta.as_of <= rules.unsafe_up_to &&
-                             !(block && rules_out_forgotten(shard.served(known, key, now), gc_floor_));
+    const bool is_doubtful =
+        meta.as_of <= rules.unsafe_up_to &&
+        !(block && rules_out_forgotten(shard.served(known, key, now), *block, gc_floor_));
     if (is_doubtful) block = {};
     const std::weak_ordering order =
         known ? compare(as_incoming(shard.meta_of(key, known), known.block()), in) : std::weak_ordering::less;

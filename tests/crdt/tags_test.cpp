@@ -31,6 +31,19 @@ Incoming as_received(const Outgoing& sent) {
 
 }  // namespace
 
+TEST_CASE("tags: a served value vouches for a doubtful one only if it has all its tags", "[tags]") {
+  const bool has_tag = GENERATE(true, false);
+  Store writer{one_shard(), Origin{1}}, store{one_shard(), Origin{2}};
+  store.set("k", "old", tagged_ttl, at(0), has_tag ? tagged({red, blue}) : tagged({blue}));
+  writer.set("k", "new", tagged_ttl, at(9), tagged({red}));
+  const Outgoing sent = *writer.peek(writer.hash("k"));
+  Incoming load = as_received(sent);
+  load.meta.as_of = hlc(3);
+  // An erase of the red tag may be among the forgotten writes.
+  store.apply(load, *store.clock().admit(load.meta.stamp.hlc, at(9)), {.unsafe_up_to = hlc(5)}, at(9));
+  CHECK(value_at(store, "k", at(9)) == (has_tag ? std::optional<std::string>{"new"} : std::nullopt));
+}
+
 TEST_CASE("tags: an erase removes the older entries with that tag, and no others", "[tags]") {
   Store store{{}, Origin{1}};
   store.set("red", "v", tagged_ttl, at(0), tagged({red}));
