@@ -220,7 +220,10 @@ void Calls::on_fetched(Now now, Table::iterator entry, const FetchEnded& ended) 
   call.copy = ended.record.block;
   const bool is_pulled = call.copy && crdt::is_large(*call.copy);
   call.operation.set_lost(ended.is_unavailable || is_pulled ? std::nullopt : call.lacked);
-  call.awaits_value = ended.is_unavailable || ++call.fetches > free_fetches_max;
+  // If the key was written during the fetch, the decider may no longer lack its value.
+  const std::optional<crdt::Outgoing> known = store_.peek(call.hash);
+  const bool is_rewritten = known && call.lacked && known->meta.version() > *call.lacked;
+  call.awaits_value = (ended.is_unavailable && !is_rewritten) || ++call.fetches > free_fetches_max;
   if (call.awaits_value) return pause(now, call);
   call.give_up_at += now.steady - call.since;
   timers_.schedule_by(Timer::calls, call.give_up_at);
