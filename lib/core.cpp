@@ -44,6 +44,7 @@ void Core::answer(const gossip::Output& output) {
 void Core::close_calls() {
   // Loads are normally backdated so that they lose to remote writes in transit. None can arrive now.
   store.set_applied_before({});
+  store.hide_replicas(false);
   closed_.store(true, std::memory_order_release);
   role_.store(member_.get(), std::memory_order_release);
   fetches.end_all();

@@ -12,7 +12,10 @@ bool Admission::update(Now now) {
   const bool has_announced = (may_count || is_ready || !is_joining_) && election_.end_joining();
   is_admitted_ = is_ready || (may_count && election_.have_all_admitted());
   if (is_admitted_) sessions_.health().on_admitted();
-  store_.hide_replicas(is_joining_ && !is_admitted_ && (store_.hides_replicas() || has_neighbours()));
+  // A node that leaves before its admission goes on hiding, since its neighbours still do not wait for it.
+  const bool hides = store_.hides_replicas() ? is_joining_ || sessions_.departure().has_begun()
+                                             : is_joining_ && has_neighbours();
+  store_.hide_replicas(hides && !is_admitted_);
   return has_announced || is_admitted_;
 }
 

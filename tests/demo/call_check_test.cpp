@@ -28,6 +28,7 @@ TEST_CASE("calls: a full region keeps its keys in use through a join and a rolli
 TEST_CASE("calls: the promises hold in the races of a restart", "[sim]") {
   const auto [seed, race] = GENERATE(table<std::uint64_t, std::string>({
       {743, "a key is created while a call's fetch waits for a joiner of another region"},
+      {643, "a node that is cut off leaves before its admission"},
   }));
   INFO("seed " << seed << ": " << race);
   CHECK_NOTHROW(geolru::sim::check_calls(seed, nullptr));
