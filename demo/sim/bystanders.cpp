@@ -217,6 +217,14 @@ std::optional<Bystanders::Fate> Bystanders::reason_for_loss(NodeId node, const W
     const Ms error = std::chrono::abs(world_.wall_error(node));
     if (error > faults_.max_drift && followers_.were_clocks_wrong()) return wrong_clock;
   }
+  // A member without room for stubs may forget the stub of a repeated set before any watcher has seen it.
+  const auto is_unseen_stub = [&](const FollowerWrites::Call* call) {
+    return call->is_unanswered() && call->stage == FollowerWrites::Call::Stage::in_part &&
+           call->records.empty() && set.made_at - faults_.max_drift <= call->returned;
+  };
+  if (!world_.store(node).peek(set.hash) &&
+      std::ranges::any_of(followers_.calls_of(set.hash), is_unseen_stub))
+    return delayed_stub;
   if (watch.holders.at(node)) return snapshot_lost;
   return std::nullopt;
 }
