@@ -157,6 +157,7 @@ void FollowerUsers::update(NodeId node) {
                                                  std::to_string(world_.incarnations(node)));
   const std::string value = std::to_string(calls_);
   checker_.leave_to_deciders(world_.hash(*key));
+  writes_.leave_out(world_.hash(*key));
   const auto change = [=, this](std::optional<std::string_view> seen) {
     if (is_calm_ && seen && seen != processes_[node].updated)
       checker_.fail("Updated", node, "it sees an older value of " + *key);

@@ -136,7 +136,8 @@ void FollowerWrites::note_sent(NodeId follower, const gossip::Received* sent) {
 void FollowerWrites::note_record(const crdt::Meta& meta) {
   const bool is_new =
       meta.stamp.origin == world_.store(errand_->member).self() && meta.stamp.hlc > clock_before_;
-  if (is_new && names_.contains(meta.hash)) found_[meta.stamp] = meta;
+  if (is_new && (errand_->is_repetition ? !left_out_.contains(meta.hash) : names_.contains(meta.hash)))
+    found_[meta.stamp] = meta;
 }
 
 void FollowerWrites::stepped(NodeId node) {

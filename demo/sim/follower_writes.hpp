@@ -49,6 +49,8 @@ class FollowerWrites final : public Watcher {
   const Call& begin(NodeId node, gossip::CallId id, Write write);
   /// Announces a key that followers load.
   void expect_loads(const std::string& key) { names_.try_emplace(world_.hash(key), key); }
+  /// Exempts a key that is not in the history. See Checker::leave_to_deciders.
+  void leave_out(KeyHash hash) { left_out_.insert(hash); }
 
   /// Returns null for an id that stands for no set or erase of a follower.
   [[nodiscard]] const Call* find(gossip::CallId id) const {
@@ -97,6 +99,7 @@ class FollowerWrites final : public Watcher {
   std::map<gossip::CallId, Call> calls_;
   std::map<KeyHash, std::vector<Call*>> by_hash_;
   std::map<KeyHash, std::string> names_;
+  std::set<KeyHash> left_out_;
   std::optional<Errand> errand_;
   std::map<Stamp, crdt::Meta> found_;        // The new records of the present errand.
   Hlc clock_before_;                         // The member's hybrid clock when the errand arrived.
