@@ -38,9 +38,10 @@ void LoadUsers::load(NodeId node, const std::string& key, SetOptions options) {
   load.then = [this, node, call, patience = options.wait_at_most](const std::string& each,
                                                                   const std::optional<Value>& value, bool) {
     if (value) check(node, *call, each, *value);
-    if (const crdt::BlockRef held =
-            value ? crdt::BlockRef{} : world_.store(node).get_held(each, world_.wall(node)))
-      entries_.check_returned(node, each, *held);
+    const crdt::BlockRef held =
+        value ? crdt::BlockRef{} : world_.store(node).get_held(each, world_.wall(node));
+    if (held) entries_.check_returned(node, each, *held);
+    empty_ += held && held->is_absent() && !call->has_loaded ? 1 : 0;
     if (!patience || call->has_loaded || world_.paused_since(node, call->began)) return;
     given_up_ += !value && world_.now() - call->began >= *patience ? 1 : 0;
     if (world_.now() - call->began > *patience + gossip::EngineOptions{}.load_wait + 1s)

@@ -22,6 +22,7 @@ class LoadUsers {
   /// Loads the key, sometimes in a batch. One loader in five finds nothing, and one in ten throws.
   void load(NodeId node, const std::string& key, SetOptions options = {});
   [[nodiscard]] std::uint64_t batches() const { return batches_; }
+  [[nodiscard]] std::uint64_t empty_results() const { return empty_; }
   [[nodiscard]] std::uint64_t given_up() const { return given_up_; }
 
  private:
@@ -41,7 +42,7 @@ class LoadUsers {
   Random random_;
   std::map<std::uint64_t, std::pair<Us, crdt::Tags>>
       rows_;  // When each value was read from the source, by its id.
-  std::uint64_t batches_ = 0, given_up_ = 0;
+  std::uint64_t batches_ = 0, given_up_ = 0, empty_ = 0;
 };
 
 }  // namespace geolru::sim

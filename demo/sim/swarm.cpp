@@ -90,7 +90,8 @@ Tally tally_of(Cluster& cluster) {
               {"refreshes", l.loads_refreshing},
               {"verifications", l.verifications},
               {"verifications that erased", l.verify_mismatches},
-              {"stale values returned by loads", l.stale_served},
+              {"remembered empty results returned", cluster.load_users().empty_results()},
+              {"stale values returned by failed loads", l.stale_served},
               {"nodes of protocol 5", cluster.faults().protocol_5},
               {"nodes of protocols 6 and 7", cluster.faults().protocol_6 + cluster.faults().protocol_7},
               {"writes lost with their node", cluster.checker().history().lost()}};
