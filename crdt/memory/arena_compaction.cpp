@@ -87,7 +87,8 @@ bool Arena::should_compact(std::size_t held_beside) {
 }
 
 void Arena::begin_compaction(std::size_t held_beside) noexcept {
-  const std::size_t most = capacity_ / 20 * 23 + 2 * allowance_for_partial_slabs(capacity_);
+  // Dropping values releases no pinned area, so those do not count.
+  const std::size_t most = capacity_ / 20 * 23 + 2 * allowance_for_partial_slabs(capacity_) + pinned_bytes();
   // One more area is granted in any case: it may take in the last blocks of many.
   held_to_move_max_.store(
       std::max(most - std::min(most, held_beside + area_bytes()), held_bytes() + area_bytes() * 3 / 2),

@@ -64,6 +64,12 @@ TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
   REQUIRE(outcome.tally.back() == Tally::value_type{kept_flapping, 0});
 }
 
+TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim]") {
+  const Outcome outcome = run(Faults::swarm(172));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[sim]") {
   const std::uint64_t seed = GENERATE(
       332367439ull,  // A write came after its node had crashed, superseded another, and was forgotten at once.
