@@ -156,6 +156,11 @@ class Server:
                        for each in self.members())
         eventually(lambda: linked() >= count, "the links between the nodes")
 
+    def wait_until_warm(self):
+        client = self.connect(3)
+        eventually(lambda: client("GEOLRU.HEALTH")["warm"], "the warm-up")
+        client.close()
+
     def http(self, path, method="GET"):
         """Returns the status and the body."""
         request = urllib.request.Request(f"http://127.0.0.1:{self.port_for('HTTP')}{path}", method=method)
@@ -218,9 +223,7 @@ class World:
             servers.append(self.start("--region", "eu", "--listen", "127.0.0.1:0", *seed, *flags))
         for server in servers:
             server.wait_for_links(count - 1)
-            client = server.connect(3)
-            eventually(lambda: client("GEOLRU.HEALTH")["warm"], "the warm-up")
-            client.close()
+            server.wait_until_warm()
         return servers
 
     def check(self, *flags, environment=None):

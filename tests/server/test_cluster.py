@@ -216,8 +216,9 @@ def test_a_full_region_that_stops_keeps_its_keys_in_its_snapshots(world):
         first = world.start(*flags, "--snapshot-dir", world.folder / "first")
         second = world.start(*flags, "--snapshot-dir", world.folder / "second",
                              "--seed", first.node_address())
-        first.wait_for_links(1)
-        second.wait_for_links(1)
+        for server in (first, second):
+            server.wait_for_links(1)
+            server.wait_until_warm()  # A hand-over during the writes would reorder their uses.
         return first, second
 
     def keys_held():
