@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <string>
 #include <variant>
@@ -56,6 +57,9 @@ struct EngineOptions {
   bool follows = false;
   /// The "host:port" of the member that a follower tries first, or empty.
   std::string preferred_member = {};
+  /// If set, is called with each stub that this node makes of a follower's repeated set. It lets a simulator
+  /// record writes that no message names, and that a small store may forget at once.
+  std::function<void(const crdt::Meta&)> on_repeated_stub = {};
 };
 
 /// Asks the driver to look up a name, and then to call resolved().

@@ -78,6 +78,7 @@ bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_t
     applied = replica_.apply(now, set, admitted, rules);
   }
   if (applied == crdt::Applied::stored) stored.push_back(meta);
+  if (applied == crdt::Applied::stubbed && options_.on_repeated_stub) options_.on_repeated_stub(meta);
   return applied != crdt::Applied::refused;
 }
 
