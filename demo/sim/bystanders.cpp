@@ -137,13 +137,8 @@ std::optional<Bystanders::Fate> Bystanders::fate_by(const FollowerWrites::Call& 
     return followers_.may_be_too_far_ahead(call) ? std::optional{wrong_clock} : std::nullopt;
   }
   if (call.answer) return std::nullopt;
-  if (set.made_at - faults_.max_drift <= call.returned) {
-    const crdt::Explanation stored =
-        world_.store(record.made_by).explain(set.key, world_.wall(record.made_by));
-    const bool is_stub =
-        stored.state == crdt::Explanation::State::absent && stored.absence == crdt::Absence::doubtful;
-    return is_repetition && is_stub ? delayed_stub : replaced;
-  }
+  if (set.made_at - faults_.max_drift <= call.returned)
+    return followers_.is_stub(record.stamp) ? delayed_stub : replaced;
   const bool is_misdated =
       followers_.may_be_misdated(call) && record.as_of.ms() <= followers_.latest_time_of(call);
   return is_misdated ? std::optional{wrong_clock} : std::nullopt;
@@ -217,14 +212,6 @@ std::optional<Bystanders::Fate> Bystanders::reason_for_loss(NodeId node, const W
     const Ms error = std::chrono::abs(world_.wall_error(node));
     if (error > faults_.max_drift && followers_.were_clocks_wrong()) return wrong_clock;
   }
-  // A member without room for stubs may forget the stub of a repeated set before any watcher has seen it.
-  const auto is_unseen_stub = [&](const FollowerWrites::Call* call) {
-    return call->is_unanswered() && call->stage == FollowerWrites::Call::Stage::in_part &&
-           call->records.empty() && set.made_at - faults_.max_drift <= call->returned;
-  };
-  if (!world_.store(node).peek(set.hash) &&
-      std::ranges::any_of(followers_.calls_of(set.hash), is_unseen_stub))
-    return delayed_stub;
   if (watch.holders.at(node)) return snapshot_lost;
   return std::nullopt;
 }

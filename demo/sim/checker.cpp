@@ -384,17 +384,6 @@ bool Checker::is_known(const Write& write, std::optional<NodeId> without) const 
                              [&](NodeId node) { return node != without && knows(node, write); });
 }
 
-/// A member may make a stub of a follower's repeated set, and forget it in the same step. The history never
-/// learns of such a record, which may have replaced the last copy of an older write.
-void Checker::took(const gossip::ReceivedRepetition& part) {
-  history_.write_off([&](const Write& write) {
-    const auto replaces = [&](const crdt::Incoming& set) {
-      return set.meta.hash == write.hash && set.meta.as_of > write.as_of;
-    };
-    return std::ranges::none_of(part.records, replaces) || is_known(write, std::nullopt);
-  });
-}
-
 void Checker::write_off(std::optional<NodeId> without) {
   history_.write_off([&](const Write& write) { return is_known(write, without); });
 }

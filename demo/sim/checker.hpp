@@ -35,7 +35,6 @@ class Checker final : public Watcher {
   void read(NodeId node, const std::string& key, const std::optional<std::string>& value) override;
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
   void stepped(NodeId node) override;
-  void took(const gossip::ReceivedRepetition& part) override;
   void crashing(NodeId node) override;
   void clock_changing(NodeId node) override { check_clock(node, views_[node]); }
   void started(NodeId node) override;

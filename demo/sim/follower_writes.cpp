@@ -140,6 +140,11 @@ void FollowerWrites::note_record(const crdt::Meta& meta) {
     found_[meta.stamp] = meta;
 }
 
+void FollowerWrites::stubbed(const crdt::Meta& stub) {
+  stubs_.insert(stub.stamp);
+  note_record(stub);
+}
+
 void FollowerWrites::stepped(NodeId node) {
   if (world_.follows(node)) {
     frozen_[{node, world_.incarnations(node)}] = std::chrono::floor<Ms>(world_.frozen_for(node));

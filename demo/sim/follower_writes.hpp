@@ -79,6 +79,8 @@ class FollowerWrites final : public Watcher {
   }
   /// Returns the latest time that the clocks can have given the call, correct or not.
   [[nodiscard]] WallMs latest_time_of(const Call& call) const;
+  /// Returns whether a repetition has made this record as a stub.
+  [[nodiscard]] bool is_stub(const Stamp& record) const { return stubs_.contains(record); }
   /// Returns the number of records that repetitions have made.
   [[nodiscard]] std::uint64_t repetitions() const { return repetitions_.size(); }
 
@@ -88,6 +90,7 @@ class FollowerWrites final : public Watcher {
   void decided(NodeId node, const gossip::Output& output) override;
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
   void sending(NodeId from, NodeId to, const Frame& frame) override;
+  void stubbed(const crdt::Meta& stub) override;
   void stepped(NodeId node) override;
 
   [[nodiscard]] Ms frozen_since(const Call& call) const;
@@ -104,6 +107,7 @@ class FollowerWrites final : public Watcher {
   std::map<Stamp, crdt::Meta> found_;        // The new records of the present errand.
   Hlc clock_before_;                         // The member's hybrid clock when the errand arrived.
   std::set<Stamp> repetitions_;              // The records that repetitions have made.
+  std::set<Stamp> stubs_;                    // The stubs among them.
   std::optional<std::pair<Ms, Ms>> errors_;  // The lowest and the highest error of a member's wall time.
   std::map<std::pair<NodeId, std::uint32_t>, Ms> frozen_;  // By follower and incarnation.
 };

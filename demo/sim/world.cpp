@@ -133,6 +133,9 @@ void World::start(NodeId id) {
   options.serves_followers = node.spec.serves_followers;
   options.follows = node.spec.follows;
   options.preferred_member = node.spec.preferred_member;
+  options.on_repeated_stub = [this](const crdt::Meta& stub) {
+    for (Watcher* w : watchers_) w->stubbed(stub);
+  };
   options.seed = random_.next();
   ++node.incarnation;
   node.frozen = node.frozen_from = node.frozen_until = Us{0};

@@ -93,8 +93,8 @@ class Watcher {
   virtual void heard(NodeId /*to*/, NodeId /*from*/) {}
   /// A node has taken an input and its outputs are carried out.
   virtual void stepped(NodeId) {}
-  /// A member has just processed a part of a follower's list. Every watcher is told.
-  virtual void took(const gossip::ReceivedRepetition&) {}
+  /// A member has made a stub of a follower's repeated set, and is still in that step. Every watcher is told.
+  virtual void stubbed(const crdt::Meta&) {}
   virtual void saved(NodeId, const gossip::SavedState&) {
   }                                       ///< The node has saved a snapshot, and stops next.
   virtual void crashing(NodeId) {}        ///< Its store is still there.

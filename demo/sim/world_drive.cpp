@@ -69,9 +69,6 @@ void World::receive(NodeId id, NodeId from, LinkId link, const Frame& sent_frame
   for (Watcher* w : watchers_of(id, from)) w->delivering(id, from, received, frame);
   node.engine->receive(now_at(id), link, payload);
   drain(id);
-  if (const auto* part = std::get_if<gossip::ReceivedRepetition>(received)) {
-    for (Watcher* w : watchers_) w->took(*part);
-  }
 }
 
 void World::sent(NodeId id, LinkId link, std::size_t bytes) {
