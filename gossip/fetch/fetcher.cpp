@@ -404,7 +404,7 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
   if (const auto stub = store_.wanted(hash, now.wall); stub == crdt::Version{} || stub == version)
     wanted = *stub;
   bool is_stored = false;
-  if (version > wanted && (ownership_.owners() || wanted == crdt::Version{} || fetching.is_overtaken)) {
+  if (version > wanted && (sources_.accepts_newer(wanted) || fetching.is_overtaken)) {
     is_stored = replica_.take_news(now, link, record);
     if (record.large_bytes != 0 && store_.awaits(hash, version, now.wall)) wanted = version;
   } else if (version == wanted && record.has_value) {

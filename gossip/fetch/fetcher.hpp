@@ -36,7 +36,6 @@ class Fetcher : Component {
           RegionSearched on_region_searched)
       : Component{context},
         replica_{replica},
-        ownership_{cluster.ownership},
         leases_{leases},
         transfers_{transfers},
         on_region_searched_{std::move(on_region_searched)},
@@ -156,7 +155,6 @@ class Fetcher : Component {
   void end_region_search(Now now, crdt::KeyHash hash, Fetching& fetching);
 
   Replica& replica_;
-  const Ownership& ownership_;
   const Leases& leases_;
   Transfers& transfers_;
   const RegionSearched on_region_searched_;

@@ -185,12 +185,19 @@ bool Sources::is_trusted(const Link& link, crdt::Version version) {
   return version == crdt::Version{} || version.as_of > replica_.unsafe_for(link);
 }
 
+/// A node that shares keys may not have been sent the newer value. And at or below a GC horizon, it may have
+/// forgotten the newer write before the older one arrived, as a follower's repeated set does.
+bool Sources::accepts_newer(crdt::Version version) {
+  return ownership_.owners() != nullptr || version == crdt::Version{} ||
+         version.as_of <= replica_.highest_gc_horizon();
+}
+
 void Sources::ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer) {
   link.activity.on_value_requested(now.steady);
   Fetch& fetch = unsent_[link.id];
   fetch.wanted.push_back(wanted);
   if (wanted.version.origin == store_.self()) asks_for_own_write_ = true;
-  if (or_newer || ownership_.owners() != nullptr || wanted.version == crdt::Version{}) fetch.or_newer = true;
+  if (or_newer || accepts_newer(wanted.version)) fetch.or_newer = true;
   ++stats_.fetch_asks_out;
   if (!link.is_near()) ++stats_.remote_fetches;
 }

@@ -65,6 +65,8 @@ class Sources : Component {
   /// Called when a link closes.
   void forget(const Link& gone);
 
+  /// Returns true if a fetch of this version, which may be zero, also asks for any newer one.
+  [[nodiscard]] bool accepts_newer(crdt::Version version);
   /// Queues a request. The requests for one peer are sent together, by send_requests().
   void ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer = false);
   void send_requests(Now now);

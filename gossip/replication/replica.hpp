@@ -63,6 +63,8 @@ class Replica : Component {
   /// that this node has since forgotten. Set `is_late` for a record that was delayed or forwarded. Such a
   /// record may be older than the peer's reported watermarks, so those are then ignored.
   [[nodiscard]] Hlc unsafe_for(const Link& link, bool is_late = false);
+  /// Returns the stamp above which this node has forgotten no write.
+  [[nodiscard]] Hlc highest_gc_horizon();
   [[nodiscard]] crdt::ApplyRules rules_for(const Link& link, bool is_late = false);
   /// Returns the rules for a write that a follower repeats. The follower may have missed any write.
   [[nodiscard]] crdt::ApplyRules rules_for_follower();
@@ -142,7 +144,6 @@ class Replica : Component {
   };
 
   void raise_gc_horizon(Origin origin, Hlc to);
-  [[nodiscard]] Hlc highest_gc_horizon();
 
   Watermarks& watermarks_;
   OriginEvictor& origin_evictor_;

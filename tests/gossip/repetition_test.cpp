@@ -486,6 +486,38 @@ TEST_CASE("repetition: below a GC horizon, a set stores its value only over one 
   CHECK(Ms{fleet.record_of(fleet.third, "logged out").ttl_ms} == hour);
 }
 
+TEST_CASE("repetition: the stub of an old set hides no later value from nodes that have forgotten it",
+          "[follow]") {
+  Setup serving = Repeating::of_member();
+  serving.store.stub_slots = 50;
+  serving.engine.copies = GENERATE(0U, 2U);
+  Repeating fleet{Repeating::of_follower(), serving};
+  Wires& wires = fleet.wires;
+  Setup distant = joining({&fleet.first}, serving);
+  distant.engine.region = "far";
+  Wires::Node& far = wires.add(distant);
+  wires.run(5s);
+  fleet.cut_off();
+  fleet.set("lock", "old");
+  wires.run(2s);
+  wires.set(fleet.second, "lock", "held");
+  wires.run(1s);
+  for (Wires::Node* node : {&fleet.first, &far}) {
+    for (crdt::ScanPoint at; !node->store->drop_unconfirmed(node->store->clock().last(), {}, at, 1'000);) {
+    }
+  }
+  fleet.age();
+  for (const Wires::Node* node : {&fleet.first, &far})
+    REQUIRE_FALSE(node->store->peek(node->store->hash("lock")));
+  fleet.heal();
+  wires.run(1s);
+  Wires::Node& reader = GENERATE(true, false) ? far : fleet.first;
+  REQUIRE_FALSE(reader.store->peek(reader.store->hash("lock")).value().block);
+  wires.fetch(reader, "lock", {.purpose = GENERATE(FetchPurpose::fetch, FetchPurpose::rewrite)});
+  wires.run(1s);
+  CHECK(wires.get(reader, "lock") == "held");
+}
+
 TEST_CASE("clear: every node logs its writer, and the member names the follower that asked", "[follow]") {
   Repeating fleet;
   fleet.erase(crdt::clear_hash);
