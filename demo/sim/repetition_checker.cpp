@@ -11,7 +11,12 @@ void RepetitionChecker::wrote(NodeId node, const Write& write) {
   const auto explains = [&](const Call* call) {
     if (!write.deleted)
       return !call->answer && write.as_of.ms() <= writes_.latest_time_of(*call) + faults_.max_drift;
-    return (call->is_unanswered() && call->is_erase) || world_.spec(node).protocol == 8 ||
+    // A part may still arrive on a lost link after the next member has repeated the erase. Its deadline must
+    // then keep it below that erase, where it removes nothing more.
+    const bool is_shadowed = !call->answer && std::ranges::any_of(call->records, [&](Version each) {
+      return each > write.version();
+    });
+    return ((call->is_unanswered() || is_shadowed) && call->is_erase) || world_.spec(node).protocol == 8 ||
            writes_.may_be_too_far_ahead(*call);
   };
   if (std::ranges::any_of(writes_.sources_of(write), explains)) return;
