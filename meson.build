@@ -79,7 +79,7 @@ uv_dep = dependency('libuv')
 openssl_dep = dependency('openssl', version : '>= 3.0')
 compression_dep = dependency('libzstd', version : '>= 1.4', required : get_option('compression'))
 capnp_dep = dependency('capnp')
-if cpp.get_id() == 'clang' and cpp.version().version_compare('>= 16') and capnp_dep.version().version_compare('< 1.0')
+if cpp.get_id() in ['clang', 'gcc'] and cpp.version().version_compare('>= 16') and capnp_dep.version().version_compare('< 1.0')
   capnp_dep = declare_dependency(dependencies : capnp_dep,
     compile_args : ['-include', meson.current_source_dir() / 'gossip/wire/kj_compat.hpp'])
 endif

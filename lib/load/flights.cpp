@@ -8,9 +8,9 @@ namespace geolru {
 namespace {
 
 // Neither has a destructor, so the library can be unloaded while threads that used it are running.
-constinit crdt::Mutex waits_mutex;  // Guards Flight::waits_for_ of all flights.
+constinit crdt::AdaptiveMutex waits_mutex;  // Guards Flight::waits_for_ of all flights.
 constinit thread_local const Leading* innermost = nullptr;
-static_assert(std::is_trivially_destructible_v<crdt::Mutex>);
+static_assert(std::is_trivially_destructible_v<crdt::AdaptiveMutex>);
 
 }  // namespace
 
