@@ -1,4 +1,13 @@
-"""Refuses the import in a sub-interpreter, whose end would abort the process while our threads run."""
+"""Refuses the import in an interpreter that the extension module would crash.
+
+The end of a sub-interpreter would abort the process while our threads run.
+"""
+import sys
+
+if "t" in sys.abiflags:
+    raise ImportError("geolru cannot run in a free-threaded build of Python, which lacks the stable ABI that "
+                      "its extension module uses; install a build with the GIL")
+
 try:
     from . import _core
 except ImportError as error:
