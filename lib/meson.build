@@ -18,6 +18,7 @@ lib_sources = files(
   'cache_impl.cpp',
   'cache_read.cpp',
   'config/entry_policy.cpp',
+  'config/misspelt_variables.cpp',
   'config/option_table.cpp',
   'config/setup.cpp',
   'config/start_warnings.cpp',

@@ -21,6 +21,9 @@ struct OptionSetter : OptionInfo {
 /// Returns one setter for each member of Options that is not a callback.
 [[nodiscard]] std::span<const OptionSetter> option_table();
 
+/// Returns the name of an option's environment variable.
+[[nodiscard]] std::string variable_of(std::string_view option);
+
 /// Parses a share such as "0.1" or "10%", without checking its range. Throws std::invalid_argument.
 [[nodiscard]] double parse_share(std::string_view input);
 

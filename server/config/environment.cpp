@@ -80,6 +80,13 @@ void assign_from_environment(Settings& settings) {
         setting.type == "PORT" && read_variable(setting.name).value_or("").starts_with("tcp://");
     if (!setting.is_of_cache && !is_service) assign_variable(settings, setting.name, setting.name);
   }
+  // The library takes the server's aliases for mistakes.
+  settings.cache.log = [](LogLevel level, std::string_view line) {
+    const auto is_named = [&](const OtherName& alias) {
+      return line.find('"' + variable_of(alias.name) + '"') != std::string_view::npos;
+    };
+    if (std::ranges::none_of(aliases, is_named)) log(level, line);
+  };
   settings.cache = options_from_env(std::move(settings.cache));
 }
 

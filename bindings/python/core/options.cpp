@@ -70,7 +70,15 @@ void options_add_secret(Options& options, Arguments arguments) {
   options.secrets.emplace_back(key_of(arguments[0]));
 }
 
-void options_read_environment(Options& options, Arguments) { options = options_from_env(options); }
+/// Returns the warnings about the environment.
+Ref options_read_environment(Options& options, Arguments) {
+  std::vector<std::string> warnings;
+  Options defaults = options;
+  defaults.log = [&](LogLevel, std::string_view line) { warnings.emplace_back(line); };
+  options = options_from_env(std::move(defaults));
+  options.log = nullptr;
+  return list_of(warnings, to_text);
+}
 
 void options_check(Options& options, Arguments) { check_options(options); }
 

@@ -3,6 +3,8 @@ import contextlib
 import dataclasses
 import datetime
 import difflib
+import functools
+import logging
 import math
 import numbers
 import os
@@ -228,6 +230,11 @@ def _text(name: str, value: Any) -> str | bytes:
     raise TypeError(f"geolru: the option {name} cannot be a {type(value).__name__}")
 
 
+@functools.cache
+def _warn_once(text: str) -> None:
+    logging.getLogger("geolru").warning("%s", text)
+
+
 def parse(given: Mapping[str, Any], from_env: bool) -> _core.Options:
     """Returns checked options. Raises TypeError for an unknown name, and ValueError for a bad value."""
     options = _core.options()
@@ -248,6 +255,7 @@ def parse(given: Mapping[str, Any], from_env: bool) -> _core.Options:
                 raise TypeError(f"geolru: secrets holds a {type(secret).__name__}; a secret is str or bytes")
             options.add_secret(os.fsencode(secret))
     if from_env:
-        options.read_environment()
+        for warning in options.read_environment():
+            _warn_once(warning)
     options.check()
     return options

@@ -79,6 +79,9 @@ struct OptionInfo {
 /// - `GEOLRU_SECRET` holds one secret, which may contain any character. It goes before those of
 ///   `GEOLRU_SECRETS`.
 ///
+/// An unknown variable whose name is close to an option's gets a warning. That goes to `defaults.log`, on the
+/// calling thread, or else to standard error.
+///
 /// Throws std::invalid_argument, which names the variable, if a value cannot be parsed. The constructor of
 /// Cache checks the ranges. Must not run while another thread changes the environment. A set-user-ID program
 /// ignores the environment.
