@@ -40,6 +40,7 @@ enum class Topic : std::uint8_t {
   not_accepting,
   name_unresolved,
   seed_unreachable,
+  no_member,    // A follower has never had a member.
   led_to_self,  // A dialled address led to this node itself.
   led_astray,   // A dialled address led to another node than expected.
   own_address,

@@ -21,7 +21,7 @@ class Following : Component {
  public:
   Following(Context& context, Now now, ClusterView& cluster)
       : Component{context},
-        search_{context},
+        search_{context, now},
         copies_{context, now, cluster},
         listed_{context},
         patient_until_{now.steady + options_.connect_timeout} {}

@@ -48,6 +48,13 @@ void MemberSearch::on_tick(Now now) {
   const std::vector<std::string> left = targets();
   if (left.empty()) {
     tried_.clear();
+    if (started_at_ && !has_known_member_ && !was_refused_ &&
+        now.steady - *started_at_ >= options_.connect_timeout) {
+      started_at_.reset();
+      outbox_.log(now, Severity::error, Topic::no_member, std::string_view{},
+                  "no member has answered since this follower started. Start one with `python -m geolru` or "
+                  "geolru-server, or run gunicorn with `-c python:geolru.gunicorn`, which starts one");
+    }
     if (!present_ && rounds_failed_ >= 5)
       outbox_.log(now, Severity::warning, Topic::seed_unreachable, std::string_view{},
                   "this follower has no member, and caches nothing: ", describe_failures());

@@ -23,7 +23,9 @@ class MemberSearch : Component {
     std::optional<Hello> hello = std::nullopt;
   };
 
-  explicit MemberSearch(Context& context) : Component{context} { timers_.now(Timer::search); }
+  MemberSearch(Context& context, Now now) : Component{context}, started_at_{now.steady} {
+    timers_.now(Timer::search);
+  }
 
   void on_tick(Now now);
   void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
@@ -56,7 +58,8 @@ class MemberSearch : Component {
   std::deque<std::pair<std::string, Words>>
       failures_;  // The latest targets that failed, each with its reason.
   bool was_refused_ = false;
-  bool has_known_member_ = false;  // True once `members_` has held an address.
+  bool has_known_member_ = false;       // True once `members_` has held an address.
+  std::optional<SteadyMs> started_at_;  // Reset once the log has said how to start a member.
 };
 
 }  // namespace geolru::gossip
