@@ -112,6 +112,8 @@ class Engine {
   /// owners. is_drained() is true while nothing is left to hand over.
   virtual void drain(Now) {}
   [[nodiscard]] virtual bool is_drained() const = 0;
+  /// Clears EngineOptions::saves_store, so that the peers do not await this node's return after leave().
+  void forgo_snapshot();
   /// Leaves the cluster: drains, delivers this node's last writes, dialling if necessary, and says goodbye.
   /// The driver stops once gone() is true, or after `timeout`.
   virtual void leave(Now now, Ms timeout = Ms{1'000}) = 0;

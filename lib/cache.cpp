@@ -34,6 +34,13 @@ void Cache::close() {
   if (impl_) impl_->close();
 }
 
+void Cache::forgo_snapshot() {
+  Impl& cache = impl();
+  const crdt::Lock lock{cache.close_mutex};
+  cache.loop.with_engine([](gossip::Engine& engine, gossip::Now) { engine.forgo_snapshot(); });
+  cache.snapshot_dir.forgo();
+}
+
 // -- Reading -----------------------------------------------------------------------------------------
 
 bool Cache::contains(std::string_view key) const { return ttl(key).has_value(); }

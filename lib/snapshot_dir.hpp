@@ -32,7 +32,12 @@ class SnapshotDir {
 
   /// Deletes the snapshot durably, loads it into the new `store`, and tells `engine` of it.
   void restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine);
-  [[nodiscard]] bool is_open() const { return static_cast<bool>(directory_); }
+  [[nodiscard]] bool is_open() const { return directory_ && !is_forgone_; }
+  /// Lets another cache use the directory. `is_open` is false from then on.
+  void forgo() noexcept {
+    is_forgone_ = true;
+    unlock();
+  }
   /// Writes the snapshot, or logs why that or `close_origin` failed. Then lets another cache use the
   /// directory.
   void save(crdt::EngineStore& store, crdt::WallMs now,
@@ -67,6 +72,7 @@ class SnapshotDir {
   FileDescriptor directory_;  // Carries the lock. Stays open after `unlock`, for `invalidate`.
   std::vector<gossip::Log> log_;
   bool has_aside_ = false;  // `save` has created "snapshot.tmp".
+  bool is_forgone_ = false;
 
   crdt::Mutex mutex_;  // Orders `publish` and `invalidate`.
   bool is_published_ GUARDED_BY(mutex_) = false;

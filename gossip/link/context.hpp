@@ -14,7 +14,7 @@ struct Context {
   Context(EngineOptions engine_options, crdt::EngineStore& engine_store)
       : options{std::move(engine_options)}, store{engine_store}, random{options.seed} {}
 
-  const EngineOptions options;
+  EngineOptions options;  ///< Only Engine::forgo_snapshot() changes them.
   crdt::EngineStore& store;
   Random random;
   EngineStats stats;

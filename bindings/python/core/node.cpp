@@ -129,6 +129,10 @@ Ref node_drain(Node& node, Arguments arguments) {
   return wait_in_slices(duration_of(arguments[0]), [&](Ms slice) { return node.cache().drain(slice); });
 }
 
+void node_forgo_snapshot(Node& node, Arguments) {
+  without_gil([&] { node.cache().forgo_snapshot(); });
+}
+
 void node_close(Node& node, Arguments) {
   without_gil([&] { node.cache().close(); });
 }
@@ -173,6 +177,7 @@ void define_node(PyObject* module) {
       entry<node_why>("why"),
       entry<node_prometheus_text>("prometheus_text"),
       entry<node_drain>("drain"),
+      entry<node_forgo_snapshot>("forgo_snapshot"),
       entry<node_close>("close"),
       {},
   };

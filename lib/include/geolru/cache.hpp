@@ -586,6 +586,17 @@ class GEOLRU_API Cache {
   /// Each request counts as one hit or miss. `done` gets a fetched entry even if this node has evicted it.
   void fetch_entries_async(std::span<const EntryRequest> requests, FetchEntriesCallback done);
 
+  /// Like `fetch_checked_async` for many keys. Without a timeout, it asks once and waits like `fetch`. `hits`
+  /// may be null. It receives whether each key counted as a hit, before `done` runs.
+  void fetch_many_checked_async(std::span<const std::string_view> keys,
+                                std::optional<std::chrono::milliseconds> timeout,
+                                Callback<std::vector<Checked>> done, FetchOptions options,
+                                std::vector<bool>* hits);
+
+  /// Makes `close` write no snapshot, for a node that another one has replaced. The peers then do not wait
+  /// for this node's return. Call it before `drain`, which then hands over idle values too.
+  void forgo_snapshot();
+
   /// Like the other `get_or_load_async`, but `done` receives a report that also says how the result was
   /// obtained. `refresh` says whether to wait for a refresh. On a hit, `done` runs before the call returns.
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadReportCallback done,
