@@ -42,6 +42,7 @@ engine_sources = files(
   'replication/spare_keeper.cpp',
   'replication/spare_sender.cpp',
   'replication/transfers.cpp',
+  'fetch/doubts.cpp',
   'fetch/fetch_server.cpp',
   'fetch/fetcher.cpp',
   'fetch/fetcher_ahead.cpp',

@@ -103,7 +103,8 @@ gossip::CallRequest Core::prepare(crdt::Operation operation, const AtomicOptions
       .is_alone = options.alone,
       .has_fetched = options.has_fetched,
       .confirms = options.confirm.value_or(defaults.confirms),
-      .is_followed = options.is_followed};
+      .is_followed = options.is_followed,
+      .needs_member = options.needs_member};
   check_atomic_value(operation.value.size(), terms);
   const auto [ttl, entry] = policy.for_set(options.set);
   operation.ttl = ttl;

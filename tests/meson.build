@@ -120,6 +120,7 @@ gossip_tests = files(
   'gossip/ended_origins_test.cpp',
   'gossip/repetition_test.cpp',
   'gossip/serving_test.cpp',
+  'gossip/unreachable_test.cpp',
   'gossip/address_test.cpp',
   'gossip/attributes_test.cpp',
   'gossip/audit_test.cpp',

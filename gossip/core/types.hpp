@@ -102,6 +102,7 @@ struct FetchRequest {
   bool is_for_call = false;  ///< An atomic call waits, so the FetchEnded stays within the engine.
   KeyKind kind = KeyKind::none;
   bool is_look = false;  ///< A follower's plain `get`: the member answers without waiting for other nodes.
+  Ms patience{};         ///< The caller accepts answers for this long, if that exceeds `fetch_timeout`.
 };
 struct FetchEnded {
   crdt::KeyHash hash;
@@ -111,6 +112,8 @@ struct FetchEnded {
   bool is_unavailable = false;  ///< True if no value arrived, although a responsive peer may hold one.
   /// True if `record` was not stored, because a newer write arrived while its value was being transferred.
   bool is_overtaken = false;
+  /// True if the miss proves nothing, because a node that could know of a value has not answered.
+  bool is_unreachable = false;
 };
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.
 enum class ClaimId : std::uint64_t {};

@@ -13,7 +13,8 @@ constexpr unsigned restarts_max = 3;
 
 void Fetcher::fetch(Now now, std::span<const FetchRequest> requests) {
   for (const FetchRequest& request : requests)
-    serve(now, {.request = request, .give_up_at = now.steady + options_.fetch_timeout});
+    serve(now, {.request = request,
+                .give_up_at = now.steady + std::max(options_.fetch_timeout, request.patience)});
   sources_.send_requests(now);
 }
 
@@ -52,6 +53,10 @@ void Fetcher::serve(Now now, Waiter waiter) {
   waiter.radius = policy_.radius_of(request, fetching->question, sources_.has_large_region());
   fetching->may_probe = fetching->may_probe || request.reach == Reach::automatic;
   if (request.purpose != FetchRequest::Purpose::background) fetching->waiters.push_back(waiter);
+  // A fetch is prolonged only once, so that overlapping callers do not keep it on sources that have failed.
+  if (request.patience > options_.fetch_timeout && !std::exchange(fetching->is_prolonged, true))
+    fetching->give_up_at = std::max(fetching->give_up_at, waiter.give_up_at);
+  if (fetching->is_prolonged) timers_.schedule_by(Timer::fetches, waiter.give_up_at);
   extend(now, request.hash, *fetching, waiter.radius, waiter.give_up_at);
 }
 
@@ -266,12 +271,41 @@ bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
          sources_.expects_distant_link(now);
 }
 
+bool Fetcher::may_lack_news(Now now, crdt::KeyHash hash) {
+  if (store_.hides_replicas()) return true;
+  const bool is_behind = doubts_.is_behind(now) || joining_.is_joining(now);
+  if (!is_behind && !doubts_.may_owners_be_silent(now)) return false;
+  const std::optional<crdt::Outgoing> held = store_.peek(hash);
+  if (held && store_.serves(*held, now.wall)) return false;
+  return is_behind || (held ? store_.wanted(hash, now.wall).has_value() : !replica_.gc_horizons().empty());
+}
+
+/// Returns true if a miss does not prove the key absent. Unlike may_be_held(), this also counts a silent peer
+/// for as long as it is linked, and holds for keys of which this node has no record.
+bool Fetcher::is_unreachable(Now now, const Waiter& waiter, Fetching* fetching) {
+  const crdt::KeyHash hash = waiter.request.hash;
+  const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
+  if (may_lack_news(now, hash) || (wanted && (fetching == nullptr || may_be_held(now, waiter, fetching))))
+    return true;
+  return wanted && has_open_source(now, hash, *fetching, waiter.radius, *wanted, true);
+}
+
+/// Ends the waits that are over before a prolonged fetch is.
+void Fetcher::release_overdue(Now now, Fetching& fetching) {
+  std::erase_if(fetching.waiters, [&](const Waiter& waiter) {
+    const bool is_over = now.steady >= waiter.give_up_at;
+    is_over ? release(now, waiter, false, &fetching) : timers_.schedule_by(Timer::fetches, waiter.give_up_at);
+    return is_over;
+  });
+}
+
 /// Returns true if a responsive peer within `radius` could supply `version` and has not answered this fetch.
+/// With `counts_silent`, any linked peer counts as responsive.
 bool Fetcher::has_open_source(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
-                              crdt::Version version) {
+                              crdt::Version version, bool counts_silent) {
   return std::ranges::any_of(fetching.order, [&](const Source& source) {
     const Link* const link = links_.find(source.link);
-    if (source.distance > radius || !is_heard(now, link)) return false;
+    if (source.distance > radius || link == nullptr || !(counts_silent || is_heard(now, link))) return false;
     if (const Fetching::Attempt* const attempt = fetching.find(source.link)) return !attempt->answered;
     return fetching.attempts.size() < limits::fetch_asks_max && leases_.last_owner(hash) != source.link &&
            sources_.is_trusted(*link, version);
@@ -294,9 +328,13 @@ void Fetcher::release(Now now, const Waiter& waiter, bool found, Fetching* fetch
     lost_.erase(request.hash);
     if (fetching != nullptr && !record.block && !is_unavailable) lost_[request.hash] = fetching->version;
   }
-  output(
-      request,
-      {.hash = request.hash, .found = found, .record = std::move(record), .is_unavailable = is_unavailable});
+  const bool is_open =
+      waiter.only_reads() && !store_.serves(record, now.wall) && is_unreachable(now, waiter, fetching);
+  output(request, {.hash = request.hash,
+                   .found = found,
+                   .record = std::move(record),
+                   .is_unavailable = is_unavailable,
+                   .is_unreachable = is_open});
 }
 
 void Fetcher::output(const FetchRequest& request, FetchEnded ended) {
@@ -314,6 +352,7 @@ void Fetcher::on_tick(Now now) {
     if (const Transfer* const transfer = transfers_.pinned(hash);
         transfer != nullptr && is_chasing(now, hash))
       fetching.give_up_at = std::max(fetching.give_up_at, transfer->progress_at + options_.fetch_timeout);
+    if (fetching.is_prolonged && !is_chasing(now, hash)) release_overdue(now, fetching);
     if (now.steady >= fetching.give_up_at) {
       for (const Fetching::Attempt& attempt : fetching.attempts) {
         if (!attempt.answered) sources_.on_timeout(attempt.source.link);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "gossip/cluster/cluster_state.hpp"
+#include "gossip/fetch/doubts.hpp"
 #include "gossip/fetch/joining_waits.hpp"
 #include "gossip/fetch/leases.hpp"
 #include "gossip/fetch/probes.hpp"
@@ -40,6 +41,7 @@ class Fetcher : Component {
         transfers_{transfers},
         on_region_searched_{std::move(on_region_searched)},
         sources_{context, replica, cluster, sender},
+        doubts_{context, cluster},
         probes_{context, policy_, sources_},
         joining_{context, replica, cluster.ownership, sources_, std::move(is_joining)} {}
 
@@ -71,6 +73,9 @@ class Fetcher : Component {
     return found != lost_.end() ? std::optional{found->second} : std::nullopt;
   }
   [[nodiscard]] std::string_view check() const;
+  /// Returns true if this node has no value of the key, and the key may exist whatever its sources answer.
+  [[nodiscard]] bool may_lack_news(Now now, crdt::KeyHash hash);
+  void on_wake(Now now) { doubts_.note_awake(now); }
   void on_tick(Now now);
   /// Called at Timer::joining. Resumes or ends the fetches that wait for this node to join.
   void on_joining_tick(Now now);
@@ -107,6 +112,7 @@ class Fetcher : Component {
     bool is_ahead = false;        // Only ask_ahead() wants the value, so `stats_.fetches` omits this fetch.
     bool is_overtaken = false;    // The key was written since the fetch began.
     bool is_announced = false;    // A peer has answered that it holds the value, which is large.
+    bool is_prolonged = false;    // A patient caller has put `give_up_at` beyond that of the other callers.
     bool may_probe = false;       // A caller has left the radius to ReachPolicy.
     bool was_found_afar = false;  // A distant region had the value, whether or not it was still needed.
     std::vector<Source> order;    // The peers to request the value from, best first.
@@ -146,8 +152,10 @@ class Fetcher : Component {
   void release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end(Now now, crdt::KeyHash hash, bool found);
   [[nodiscard]] bool may_be_held(Now now, const Waiter& waiter, Fetching* fetching);
+  [[nodiscard]] bool is_unreachable(Now now, const Waiter& waiter, Fetching* fetching);
+  void release_overdue(Now now, Fetching& fetching);
   [[nodiscard]] bool has_open_source(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
-                                     crdt::Version version);
+                                     crdt::Version version, bool counts_silent = false);
   void release(Now now, const Waiter& waiter, bool found, Fetching* fetching = nullptr);
   void output(const FetchRequest& request, FetchEnded ended);
   [[nodiscard]] Fetching* mark_answered(const Link& link, crdt::KeyHash hash, const crdt::Incoming* record);
@@ -160,6 +168,7 @@ class Fetcher : Component {
   const RegionSearched on_region_searched_;
   ReachPolicy policy_;
   Sources sources_;
+  Doubts doubts_;
   Probes probes_;
   JoiningWaits joining_;
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.

@@ -27,9 +27,10 @@ bool FollowerLinks::serves(Now now) const {
 }
 
 void FollowerLinks::adopt(Now now, Link& link) {
-  Follower& follower =
-      followers_.emplace(link.id, Follower{link.id, link.peer().origin, name_of(link), now.steady})
-          .first->second;
+  Follower& follower = followers_
+                           .emplace(link.id, Follower{link.id, link.peer().origin, name_of(link),
+                                                      link.peer().version, now.steady})
+                           .first->second;
   sessions_.give_away(now, link);
   timers_.schedule_by(Timer::followers, now.steady + timing::round_interval);
   if (followers_.size() > limits::links_max) return close(now, follower, "it has too many followers");

@@ -22,6 +22,7 @@ class FollowerLinks : Component {
     LinkId link{};
     Origin origin{};
     Words name;
+    std::uint32_t version = 0;  ///< The protocol version of the link.
     SteadyMs heard_at{}, told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;
     Hlc floor = {};  ///< The follower is attached once this node's clock has passed this time.

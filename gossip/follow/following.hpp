@@ -66,6 +66,7 @@ class Following : Component {
     /// call returns only at its deadline.
     enum class Phase : std::uint8_t { unsent, sent, confirming, lost } phase = Phase::unsent;
     bool has_shed_value = false;  ///< The call was a set, and became an erase because too much was pending.
+    bool is_retried = false;      ///< The call is a fetch whose first link has ended.
 
     [[nodiscard]] bool is_plain_write() const { return is<errand::Set, errand::Erase>(errand); }
     [[nodiscard]] std::span<const crdt::KeyHash> written() const {

@@ -35,7 +35,8 @@ void Following::fetch(Now now, const FetchRequest& request) {
   if (request.purpose == FetchRequest::Purpose::background) return;
   ++stats_.fetches;
   call(now,
-       {.id = CallId{static_cast<std::uint64_t>(request.id) | fetch_bit}, .terms = {.reach = request.reach}},
+       {.id = CallId{static_cast<std::uint64_t>(request.id) | fetch_bit},
+        .terms = {.timeout = request.patience, .reach = request.reach}},
        errand::Read{request.is_look, request.kind, request.purpose, request.load_time}, request.hash);
 }
 
@@ -97,6 +98,10 @@ void Following::interrupt_calls(Now now, bool is_goodbye) {
       call.phase = is_repeated ? Call::Phase::unsent : Call::Phase::lost;
       if (!may_have_written) {
         call.deadline = {};
+        // The call has used up its time by waiting for the lost member, so a fetch gets that time once more.
+        const auto* const read = std::get_if<errand::Read>(&call.errand);
+        if (read != nullptr && !read->is_look && !std::exchange(call.is_retried, true))
+          call.sent_at = now.steady;
         continue;
       }
       copies_.raise_floor(call.deadline.hlc);
@@ -140,10 +145,10 @@ void Following::give_up(Now now, Table::iterator entry) {
   const crdt::Operation operation = call.operation.view();
   const Stamp stamp{Hlc::at(copies_.member_time(now)), store_.self()};
   const bool is_lost = call.phase == Call::Phase::lost;
-  Decision decision{.outcome = is_lost ? Outcome::unknown : Outcome::unreachable};
+  Decision decision{.outcome = call.deadline.hlc.is_zero() ? Outcome::unreachable : Outcome::unknown};
   if (call.is_plain_write()) {
     decision = {.outcome = Outcome::written, .stamp = stamp};
-  } else if (call.terms.is_alone || call.terms.alone_if_unreachable) {
+  } else if ((call.terms.is_alone || call.terms.alone_if_unreachable) && !call.terms.needs_member) {
     decision = decide_on_nothing(operation,
                                  {{}, stamp, stamp.hlc, static_cast<std::uint32_t>(operation.ttl.count())});
     decision.was_alone = call.terms.is_alone;
@@ -206,8 +211,11 @@ void Following::finish(Table::iterator entry, Decision decision, const crdt::Met
     outbox_.add(Confirmed{call.id, decision.outcome == Outcome::written});
   } else if (is<errand::Read>(call.errand)) {
     if (decision.entry) ++stats_.fetches_found;
-    outbox_.add(
-        FetchEnded{call.hash, bool{decision.entry}, {meta, decision.entry}, FetchId{id & ~fetch_bit}});
+    outbox_.add(FetchEnded{.hash = call.hash,
+                           .found = bool{decision.entry},
+                           .record = {meta, decision.entry},
+                           .id = FetchId{id & ~fetch_bit},
+                           .is_unreachable = decision.outcome != Outcome::kept});
   } else {
     outbox_.add(std::move(decision));
   }

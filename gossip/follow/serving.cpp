@@ -60,7 +60,7 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
     if (const auto result = deciding_.wait(now, CallId{number}, *wait))
       outbox_.add(Confirmed{CallId{number}, *result});
   } else if (is<errand::Read>(errand)) {
-    read(now, call, number);
+    read(now, follower, call, number);
   } else {
     on_load(now, follower, call, number);
   }
@@ -160,17 +160,20 @@ bool Serving::await_confirmation(Now now, Follower& follower, CallId id, Stamp s
   return true;
 }
 
-void Serving::read(Now now, const FollowerCall& call, std::uint64_t number) {
+void Serving::read(Now now, const Follower& follower, const FollowerCall& call, std::uint64_t number) {
   const auto& errand = std::get<errand::Read>(call.errand);
   const bool may_fetch =
-      !links_.empty() && options_.fetch_timeout != Ms::zero() && store_.wanted(call.hash, now.wall);
+      options_.fetch_timeout != Ms::zero() && ((!links_.empty() && store_.wanted(call.hash, now.wall)) ||
+                                               (!errand.is_look && fetcher_.may_lack_news(now, call.hash)));
+  const bool is_patient = !errand.is_look && follower.version >= protocol_version_of_patient_reads;
   const bool waits = may_fetch && !errand.is_look;
   const FetchRequest request{.hash = call.hash,
                              .id = FetchId{number},
                              .reach = call.terms.reach,
                              .purpose = waits ? errand.purpose : FetchRequest::Purpose::background,
                              .load_time = errand.load_time,
-                             .kind = errand.kind};
+                             .kind = errand.kind,
+                             .patience = is_patient ? call.terms.timeout : Ms::zero()};
   if (!waits) answer_with_value(now, number);
   if (may_fetch) fetcher_.fetch(now, {&request, 1});
 }
@@ -243,6 +246,7 @@ void Serving::take(Now now, const Decision& decision) {
 }
 
 void Serving::take(Now now, const FetchEnded& ended) {
+  if (ended.is_unreachable) return answer(now, static_cast<std::uint64_t>(ended.id), Outcome::unreachable);
   const crdt::Outgoing found = store_.serves(ended.record, now.wall) ? ended.record : crdt::Outgoing{};
   const auto flight = flights_.find(ended.hash);
   if (flight == flights_.end() || flight->second.fetch.id != ended.id)

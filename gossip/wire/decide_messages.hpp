@@ -27,7 +27,8 @@ struct CallTerms {
   bool has_fetched = false;
   bool confirms = false;
   bool is_followed = false;
-  bool is_update = false;  ///< The call writes the result of a follower's `update`. It is not sent.
+  bool is_update = false;     ///< The call writes the result of a follower's `update`. It is not sent.
+  bool needs_member = false;  ///< It is not sent either.
 };
 
 /// Counts who has acknowledged a write and all earlier writes of its origin: how many other regions, and how

@@ -69,6 +69,8 @@ inline constexpr std::uint32_t protocol_version_of_followers = 8;
 inline constexpr std::uint32_t protocol_version_of_repetitions = 9;
 /// The first protocol version with Heartbeat::awaits_value.
 inline constexpr std::uint32_t protocol_version_of_awaited_values = 9;
+/// The first protocol version in which the timeout of a follower's read is FetchRequest::patience.
+inline constexpr std::uint32_t protocol_version_of_patient_reads = 9;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.

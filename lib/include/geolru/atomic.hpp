@@ -72,6 +72,9 @@ struct AtomicOptions {
   /// For pipelines. Set this on an asynchronous call if another atomic call follows at once. The request may
   /// then be delayed so that both share a packet.
   bool is_followed = false;
+  /// For language bindings. With `alone_if_unreachable`, a follower's member may still decide alone, but a
+  /// follower without a member reports `unreachable` or `unknown` instead of deciding on an absent key.
+  bool needs_member = false;
 };
 
 /// The result of an atomic call.

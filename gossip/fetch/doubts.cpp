@@ -1,0 +1,34 @@
+#include "gossip/fetch/doubts.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace geolru::gossip {
+
+void Doubts::note_awake(Now now) {
+  // A node with neighbours wakes at least for each heartbeat.
+  const Ms gap = now.steady - std::min(std::exchange(awake_at_, now.steady), now.steady);
+  if (gap < timing::near_heartbeat_idle * 3 / 2) return;
+  stalled_from_ = now.wall - gap;
+  stalled_until_ = now.wall;
+  in_doubt_until_ = now.steady + timing::suspect_after;
+}
+
+bool Doubts::is_behind(Now now) {
+  note_awake(now);
+  return now.steady < in_doubt_until_ && std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
+           const auto& [origin, member] = row;
+           const WallMs known = cluster_.watermarks.of(origin).ms();
+           return origin != store_.self() && member.region == options_.region && !member.left &&
+                  known >= stalled_from_ - timing::suspect_after && known < stalled_until_;
+         });
+}
+
+bool Doubts::may_owners_be_silent(Now now) const {
+  const auto silent = std::ranges::count_if(links_.established(), [&](const auto& row) {
+    return row.second->is_near() && !is_heard(now, row.second);
+  });
+  return options_.copies != 0 && std::cmp_greater_equal(silent, options_.copies);
+}
+
+}  // namespace geolru::gossip
