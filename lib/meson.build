@@ -14,6 +14,7 @@ lib_sources = files(
   'c/writes.cpp',
   'cache.cpp',
   'cache_async.cpp',
+  'cache_checked.cpp',
   'cache_entries.cpp',
   'cache_impl.cpp',
   'cache_read.cpp',

@@ -40,10 +40,13 @@ class Sessions {
     return id;
   }
 
-  /// The user of a session, which is active now; nullopt: log in, please.
+  /// The user of a session, which is active now; nullopt: log in, please. Throws if nobody can tell, so that
+  /// the request fails and the user keeps the cookie.
   std::optional<std::string> user_of(const std::string& id) {
-    // Not `get`: a full node holds only some of the sessions, and has to ask its neighbours for the others.
-    const auto user = cache_.fetch("session:" + id);
+    // Not `get`: a full node holds only some of the sessions, and has to ask other nodes for the rest. Not
+    // `fetch` either, which misses if they do not answer.
+    const auto [user, is_unreachable] = cache_.fetch_checked("session:" + id, 5s);
+    if (is_unreachable) throw std::runtime_error{"the sessions are unreachable; try again"};
     if (!user) return std::nullopt;
     cache_.touch("session:" + id, idle_);  // Only the first request in each sixteenth of `idle` writes.
     return std::string{user->view()};

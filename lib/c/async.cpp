@@ -84,6 +84,21 @@ geolru_status geolru_fetch_async_with(geolru_cache* cache, const char* key, size
   });
 }
 
+geolru_status geolru_fetch_checked_async(geolru_cache* cache, const char* key, size_t key_size,
+                                         int64_t timeout_ms, geolru_fetch_options options, geolru_done done,
+                                         void* context) {
+  return c_api::guarded([&] {
+    c_api::required(done, "done");
+    const auto report = [done, context](geolru::Checked checked) {
+      if (checked.is_unreachable) return done(context, c_api::fail_unreachable(), nullptr);
+      c_api::report_outcome(done, context, std::move(checked.value), nullptr);
+    };
+    c_api::cache_of(cache).fetch_checked_async(c_api::bytes_of(key, key_size, "key"),
+                                               std::chrono::milliseconds{timeout_ms}, report,
+                                               c_api::fetch_options_of(options));
+  });
+}
+
 geolru_status geolru_fetch_many_async(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                       geolru_many_done done, void* context) {
   return geolru_fetch_many_async_with(cache, keys, count, {}, done, context);

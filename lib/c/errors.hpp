@@ -20,6 +20,12 @@ geolru_status fail(geolru_status status, const char* message) noexcept;
 /// Sets this thread's error message from `error`, and returns the matching status.
 geolru_status fail(const std::exception_ptr& error) noexcept;
 
+/// Returns the status of a checked fetch that nobody has answered.
+inline geolru_status fail_unreachable() noexcept {
+  return fail(GEOLRU_ERROR_UNREACHABLE,
+              "geolru: no node that could know the key answered in time, so it may exist");
+}
+
 /// Runs the body of a C function. `body` returns a status, or nothing for GEOLRU_OK.
 template <typename Body>
 geolru_status guarded(Body body) {

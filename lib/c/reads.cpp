@@ -91,6 +91,18 @@ geolru_status geolru_fetch_with(geolru_cache* cache, const char* key, size_t key
   });
 }
 
+geolru_status geolru_fetch_checked(geolru_cache* cache, const char* key, size_t key_size, int64_t timeout_ms,
+                                   geolru_fetch_options options, geolru_value** out) {
+  geolru::Checked checked;
+  const geolru_status status =
+      c_api::read_one(cache, key, key_size, out, [&](geolru::Cache& in, auto wanted) {
+        checked =
+            in.fetch_checked(wanted, std::chrono::milliseconds{timeout_ms}, c_api::fetch_options_of(options));
+        return std::move(checked.value);
+      });
+  return checked.is_unreachable ? c_api::fail_unreachable() : status;
+}
+
 geolru_status geolru_fetch_entry(geolru_cache* cache, const char* key, size_t key_size,
                                  geolru_fetch_options options, geolru_value** out, int64_t* out_ttl_ms) {
   return c_api::read_one(cache, key, key_size, out, [&](geolru::Cache& in, std::string_view wanted) {

@@ -39,7 +39,7 @@ enum {
   GEOLRU_ERROR_CALLBACK = 7,   ///< A loader or an updater failed.
   GEOLRU_ERROR_TIMEOUT = 8,    ///< The awaited condition did not come true in time.
   GEOLRU_ERROR_OTHER = 9,
-  GEOLRU_ERROR_UNREACHABLE = 10,  ///< No decider took an atomic call, and nothing changed.
+  GEOLRU_ERROR_UNREACHABLE = 10,  ///< Nobody answered a checked fetch, or took an atomic call.
   GEOLRU_ERROR_UNKNOWN = 11       ///< The decider did not answer, so the call may have taken effect.
 };
 
@@ -231,6 +231,11 @@ GEOLRU_API geolru_status geolru_fetch_with(geolru_cache* cache, const char* key,
                                            geolru_fetch_options options, geolru_value** out);
 GEOLRU_API geolru_status geolru_fetch_many_with(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                                 geolru_fetch_options options, geolru_value** out);
+/// Like geolru_fetch_with, but GEOLRU_MISS means that the key is absent. If nobody who could know has
+/// answered within `timeout_ms`, it returns GEOLRU_ERROR_UNREACHABLE. See Cache::fetch_checked.
+GEOLRU_API geolru_status geolru_fetch_checked(geolru_cache* cache, const char* key, size_t key_size,
+                                              int64_t timeout_ms, geolru_fetch_options options,
+                                              geolru_value** out);
 /// Like geolru_fetch_with, but also returns the remaining TTL of the value.
 GEOLRU_API geolru_status geolru_fetch_entry(geolru_cache* cache, const char* key, size_t key_size,
                                             geolru_fetch_options options, geolru_value** out,
@@ -272,6 +277,9 @@ GEOLRU_API geolru_status geolru_fetch_many_async(geolru_cache* cache, const geol
 GEOLRU_API geolru_status geolru_fetch_async_with(geolru_cache* cache, const char* key, size_t key_size,
                                                  geolru_fetch_options options, geolru_done done,
                                                  void* context);
+GEOLRU_API geolru_status geolru_fetch_checked_async(geolru_cache* cache, const char* key, size_t key_size,
+                                                    int64_t timeout_ms, geolru_fetch_options options,
+                                                    geolru_done done, void* context);
 GEOLRU_API geolru_status geolru_fetch_many_async_with(geolru_cache* cache, const geolru_bytes* keys,
                                                       size_t count, geolru_fetch_options options,
                                                       geolru_many_done done, void* context);

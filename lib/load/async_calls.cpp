@@ -16,14 +16,19 @@ class AsyncFetch final : public Scheduler::Job {
  public:
   /// `misses` point into `values`.
   AsyncFetch(AsyncCalls& calls, std::vector<Miss> misses, std::vector<std::optional<Value>> values,
-             FetchManyCallback done)
+             FetchManyCallback done, std::optional<crdt::Ms> insists_for)
       : Job{*calls.callbacks_},
         calls_{calls},
+        then_{insists_for ? Fetching::Then::insists : Fetching::Then::returns},
+        deadline_{deadline_after(calls.core_.port, insists_for)},
         misses_{std::move(misses)},
         values_{std::move(values)},
         done_{std::move(done)} {
     keys_.reserve(misses_.size());
-    for (Miss& miss : misses_) miss.key = keys_.emplace_back(miss.key);
+    for (Miss& miss : misses_) {
+      miss.key = keys_.emplace_back(miss.key);
+      miss.set_unreachable(true);
+    }
     require_thread();
   }
 
@@ -41,12 +46,14 @@ class AsyncFetch final : public Scheduler::Job {
 
   Poll advance() {
     if (!turn_) turn_.emplace(calls_.fetch_turns_, misses_.size(), *this);
-    if (!turn_->is_granted()) return no_deadline;
-    if (!fetching_) fetching_.emplace(calls_.core_, misses_, Fetching::Then::returns, *this);
+    if (!turn_->is_granted()) return calls_.core_.port.steady() < deadline_ ? deadline_ : finished;
+    if (!fetching_) fetching_.emplace(calls_.core_, misses_, then_, *this, deadline_);
     return fetching_->poll();
   }
 
   AsyncCalls& calls_;
+  const Fetching::Then then_;
+  const gossip::SteadyMs deadline_;
   std::vector<std::string> keys_;
   std::vector<Miss> misses_;
   std::vector<std::optional<Value>> values_;
@@ -285,11 +292,11 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
 };
 
 void AsyncCalls::fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values,
-                       FetchManyCallback done) {
+                       FetchManyCallback done, std::optional<crdt::Ms> insists_for) {
   std::erase_if(misses, [this](const Miss& miss) { return !core_.role().is_worth_fetching(miss); });
   if (misses.empty()) return deliver(done, std::move(values));
-  callbacks_->start_here(
-      std::make_shared<AsyncFetch>(*this, std::move(misses), std::move(values), std::move(done)));
+  callbacks_->start_here(std::make_shared<AsyncFetch>(*this, std::move(misses), std::move(values),
+                                                      std::move(done), insists_for));
 }
 
 void AsyncCalls::load(Load&& load, LoadReportCallback done, std::optional<Refreshes::Attempt> due) {

@@ -30,8 +30,10 @@ class AsyncCalls {
  public:
   explicit AsyncCalls(Core& core) : core_{core} {}
 
-  /// Fetches `misses`, which point into `values`, and passes all values to `done`.
-  void fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values, FetchManyCallback done);
+  /// Fetches `misses`, which point into `values`, and passes all values to `done`. `insists_for` is the
+  /// timeout of a checked fetch.
+  void fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values, FetchManyCallback done,
+             std::optional<crdt::Ms> insists_for = {});
   struct Load {
     std::string_view key;
     AsyncLoader source;

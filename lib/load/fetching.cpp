@@ -4,13 +4,22 @@
 #include <utility>
 
 namespace geolru {
+namespace {
+
+/// A round of a checked fetch accepts answers for this long, plus the time of the earlier rounds. So it both
+/// finds new sources soon after one has failed, and outlasts any round trip in the end.
+constexpr crdt::Ms first_patience{1'000};
+constexpr crdt::Ms pause_min{2}, pause_max{50};
+
+}  // namespace
 
 Fetching::Fetching(Core& core, std::span<const Miss> misses, Then then, Waker& waker,
                    gossip::SteadyMs deadline)
     : core_{core},
       then_{then},
       waker_{waker},
-      deadline_{std::min(deadline, deadline_after(core.port, core.fetch_timeout))} {
+      deadline_{then == Then::insists ? deadline
+                                      : std::min(deadline, deadline_after(core.port, core.fetch_timeout))} {
   begin_round(misses);
 }
 
@@ -18,43 +27,68 @@ Fetching::Fetching(Core& core, std::span<const Miss> misses, Then then, Waker& w
 void Fetching::begin_round(std::span<const Miss> misses) {
   std::vector<gossip::FetchRequest> wanted;
   for (const Miss& miss : misses) {
-    if (!core_.role().is_worth_fetching(miss)) continue;
-    wanted.push_back(core_.fetch_request(miss, then_ == Then::loads));
-    requests_.emplace_back(miss, core_.fetches, wanted.back().id, waker_);
+    const bool asks = core_.role().is_worth_fetching(miss);
+    miss.set_unreachable(asks);
+    if (!asks) continue;
+    gossip::FetchRequest& request = wanted.emplace_back(core_.fetch_request(miss, then_ == Then::loads));
+    if (then_ == Then::insists) {
+      request.purpose = gossip::FetchPurpose::fetch;
+      request.patience = std::min(deadline_ - core_.port.steady(), first_patience + elapsed());
+      if (request.reach == gossip::Reach::automatic) request.reach = gossip::Reach::everywhere;
+    }
+    requests_.emplace_back(miss, core_.fetches, request.id, waker_);
   }
   const std::size_t asked = wanted.empty() ? 0 : core_.port.fetch(wanted);
-  for (; requests_.size() > asked; requests_.pop_back()) {
-    if (asked != 0) not_asked_.push_back(requests_.back().miss);
-  }
-  std::ranges::reverse(not_asked_);
+  for (; requests_.size() > asked; requests_.pop_back())
+    asked != 0 ? next_round_.push_back(requests_.back().miss) : ask_again(requests_.back().miss);
+  std::ranges::reverse(next_round_);
+  has_waited_ = has_waited_ || asked != 0;
+}
+
+void Fetching::ask_again(const Miss& miss) {
+  if (then_ != Then::insists || core_.is_closed()) return;
+  next_round_.push_back(miss);
+  next_round_at_ = core_.port.steady() + std::clamp(elapsed() / 4, pause_min, pause_max);
 }
 
 Poll Fetching::poll() {
-  while (!requests_.empty()) {
-    const bool has_time = core_.port.steady() < deadline_;
-    if (const Request& first = requests_.front(); first.wait.is_pending()) {
-      if (has_time) return deadline_;
+  for (;;) {
+    const gossip::SteadyMs now = core_.port.steady();
+    if (requests_.empty()) {
+      if (next_round_.empty() || now >= deadline_) break;
+      if (now < next_round_at_) return std::min(next_round_at_, deadline_);
+      begin_round(std::exchange(next_round_, {}));
+      continue;
+    }
+    Request& first = requests_.front();
+    if (first.wait.is_pending()) {
+      if (now < deadline_) return deadline_;
       if (then_ == Then::returns && !first.miss.options.rewrites && is_chasing(first.miss.key))
         return deadline_after(core_.port, core_.fetch_timeout);
     }
-    take_result(requests_.front());
+    take_result(first) ? first.miss.set_unreachable(false) : ask_again(first.miss);
     requests_.pop_front();
-    if (requests_.empty() && has_time) begin_round(std::exchange(not_asked_, {}));
-    if (requests_.empty()) core_.note_wait(began_);
   }
+  if (std::exchange(has_waited_, false)) core_.note_wait(began_);
   return finished;
 }
 
 /// Gives the caller the value of a request that has ended: from the store if possible, otherwise from the
-/// answer. The store may lack the value because the values of one large fetch can evict each other.
-void Fetching::take_result(Request& request) {
+/// answer. The store may lack the value because the values of one large fetch can evict each other. Returns
+/// false if the key is unreachable.
+bool Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
-  if (core_.held.take(miss)) return;
+  if (core_.held.take(miss)) return true;
   const std::optional<gossip::FetchEnded> ended = request.wait.take_answer();
-  if (!ended || !ended->record.block) return;
-  const crdt::Block& entry = *ended->record.block;
-  if (!entry.has_key(miss.key) || !miss.accepts(entry)) return;
-  if (core_.role().may_return(*ended)) miss.fill(entry);
+  if (!ended || ended->is_unreachable) return false;
+  const crdt::Block* const entry = ended->record.block.get();
+  if (entry == nullptr || !entry->has_key(miss.key) || !miss.accepts(*entry)) return true;
+  if (core_.role().may_return(*ended)) {
+    miss.fill(*entry);
+    return true;
+  }
+  // The key was written again after the answer, unless the entry has merely expired.
+  return !core_.held.is_fresh(ended->record);
 }
 
 bool Fetching::is_chasing(std::string_view key) {
@@ -65,10 +99,11 @@ bool Fetching::is_chasing(std::string_view key) {
   return is_chasing;
 }
 
-void fetch_blocking(Core& core, std::span<const Miss> misses) {
+void fetch_blocking(Core& core, std::span<const Miss> misses, std::optional<crdt::Ms> insists_for) {
   if (!core.may_ask()) return;
   Sleeper sleeper{core.role().has_member()};
-  Fetching fetching{core, misses, Fetching::Then::returns, sleeper};
+  Fetching fetching{core, misses, insists_for ? Fetching::Then::insists : Fetching::Then::returns, sleeper,
+                    deadline_after(core.port, insists_for)};
   sleeper.block_on([&] { return fetching.poll(); });
 }
 

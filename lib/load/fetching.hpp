@@ -12,8 +12,9 @@ namespace geolru {
 
 class Fetching {
  public:
-  /// What the call does with the keys that no node gives it.
-  enum class Then : std::uint8_t { returns, loads };
+  /// What the call does with the keys that no node gives it. A checked fetch `insists`: it asks again for
+  /// each key that is unreachable, and ends only at its deadline.
+  enum class Then : std::uint8_t { returns, loads, insists };
 
   /// Sends the first requests. The fetch ends after `fetch_timeout`, or at `deadline` if that is earlier.
   /// Exception: if a large value is overwritten while it is being received, a read that neither loads nor
@@ -33,7 +34,11 @@ class Fetching {
   };
 
   void begin_round(std::span<const Miss> misses);
-  void take_result(Request& request);
+  [[nodiscard]] bool take_result(Request& request);
+  void ask_again(const Miss& miss);
+  [[nodiscard]] crdt::Ms elapsed() const {
+    return std::chrono::floor<crdt::Ms>(core_.port.uptime() - began_);
+  }
   [[nodiscard]] bool is_chasing(std::string_view key);
 
   Core& core_;
@@ -44,10 +49,12 @@ class Fetching {
 
   // The current round.
   std::list<Request> requests_;
-  std::vector<Miss> not_asked_;  // The loop's queue had no room for these.
+  std::vector<Miss> next_round_;  // The loop's queue had no room for these, or they were unreachable.
+  gossip::SteadyMs next_round_at_{};
+  bool has_waited_ = false;
 };
 
-/// Waits for a fetch on the calling thread.
-void fetch_blocking(Core& core, std::span<const Miss> misses);
+/// Waits for a fetch on the calling thread. `insists_for` is the timeout of a checked fetch.
+void fetch_blocking(Core& core, std::span<const Miss> misses, std::optional<crdt::Ms> insists_for = {});
 
 }  // namespace geolru

@@ -24,7 +24,11 @@ struct Miss {
   /// Used only on a follower. If true, the member that serves the follower answers from its own memory,
   /// without waiting for other nodes.
   bool is_look = false;
+  bool* is_unreachable = nullptr;  ///< If not null, receives `Checked::is_unreachable`.
 
+  void set_unreachable(bool is_so) const {
+    if (is_unreachable != nullptr) *is_unreachable = is_so;
+  }
   [[nodiscard]] bool accepts(const crdt::Block& entry) const {
     if (entry.is_hash()) return takes_hash;
     return rejected == nullptr || entry.is_absent() || rejected->view() != entry.value();

@@ -194,6 +194,24 @@ TEST_CASE("C: asynchronous fetches report hits and misses", "[lib]") {
   CHECK(all == "(miss)v");
 }
 
+TEST_CASE("C: a checked fetch reports a value, an absent key and a missing member", "[lib][net]") {
+  const auto local = c::open();
+  geolru_value* value = nullptr;
+  REQUIRE(geolru_set(local.get(), "k", 1, "v", 1, 0, nullptr) == GEOLRU_OK);
+  CHECK(geolru_fetch_checked(local.get(), "k", 1, 10, {}, &value) == GEOLRU_OK);
+  CHECK(c::take(value) == "v");
+  CHECK(geolru_fetch_checked(local.get(), "x", 1, 10, {}, &value) == GEOLRU_MISS);
+  const Cache refusing{{.listen = "127.0.0.1:0"}};
+  Call call;
+  const auto follower =
+      c::open(c::options({{"follow", "true"}, {"seeds", refusing.members().front().address.c_str()}}));
+  CHECK(c::failed(geolru_fetch_checked(follower.get(), "k", 1, 10, {}, &value), GEOLRU_ERROR_UNREACHABLE,
+                  "may exist"));
+  CHECK(value == nullptr);
+  REQUIRE(geolru_fetch_checked_async(follower.get(), "k", 1, 10, {}, Call::done, &call) == GEOLRU_OK);
+  CHECK(call.ends_with(GEOLRU_ERROR_UNREACHABLE, "may exist"));
+}
+
 TEST_CASE("C: options of a load keep an expired value for errors, and remember an absent one", "[lib]") {
   const c::Timed timed;
   const auto options = c::entry_options("ttl", "1s");

@@ -346,6 +346,38 @@ TEST_CASE("follower: without a member it caches nothing, and its writes arrive l
   CHECK_FALSE(fleet.one.confirm(token));
 }
 
+TEST_CASE("follower: a checked fetch tells an absent key from a missing member, and waits for one",
+          "[lib][net]") {
+  Followed fleet;
+  Cache keeper{{.listen = "127.0.0.1:0", .seeds = {fleet.address}}};
+  REQUIRE(keeper.wait_ready(60s));
+  TypedCache<std::string> typed{fleet.one, "t:"};
+  REQUIRE(keeper.wait_applied(typed.set("k", "v"), 60s));
+  for (Cache* cache : {&fleet.two, &keeper}) {
+    CHECK(text_of_read(cache->fetch_checked("t:k", 60s).value) == "v");
+    CHECK_FALSE(cache->fetch_checked("absent", 60s).is_unreachable);
+  }
+  fleet.member.reset();
+  REQUIRE(eventually([&] { return !fleet.one.health().ready; }));
+  for (const auto timeout : {-1ms, 0ms, 30ms}) CHECK(fleet.one.fetch_checked("t:k", timeout).is_unreachable);
+  CHECK(typed.fetch_checked("k", 30ms).is_unreachable);
+  CHECK(fleet.one.add("lock", "mine", {.alone_if_unreachable = true, .needs_member = true}).outcome ==
+        Decided::Outcome::unreachable);
+
+  std::promise<TypedChecked<std::string>> found;
+  std::promise<Checked> absent, interrupted;
+  typed.fetch_checked_async("k", std::chrono::milliseconds::max(),
+                            [&](auto result) { found.set_value(std::move(result)); });
+  fleet.one.fetch_checked_async("absent", 60s, [&](Checked result) { absent.set_value(std::move(result)); });
+  fleet.two.fetch_checked_async("t:k", 1h, [&](Checked result) { interrupted.set_value(std::move(result)); });
+  fleet.two.close();
+  CHECK(interrupted.get_future().get().is_unreachable);
+  fleet.options.seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(keeper).port())};
+  fleet.member.emplace(fleet.of_member(fleet.address));
+  CHECK(found.get_future().get().value == "v");
+  CHECK_FALSE(absent.get_future().get().is_unreachable);
+}
+
 TEST_CASE("follower: why names the writer of a clear, not that of the cleared value", "[lib][net]") {
   Followed fleet;
   Cache writer{{.name = "writer", .seeds = {fleet.address}}};

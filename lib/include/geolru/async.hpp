@@ -144,6 +144,12 @@ enum class RefreshMode : std::uint8_t {
   now,
 };
 using LoadReportCallback = Callback<LoadReport>;
+/// The result of `Cache::fetch_checked`.
+struct Checked {
+  std::optional<Value> value = std::nullopt;
+  bool is_unreachable = false;  ///< Nobody who could know has answered, so the key may exist.
+};
+using CheckedCallback = Callback<Checked>;
 /// Receives the result of `Cache::fetch_async`.
 using FetchCallback = Callback<std::optional<Value>>;
 /// Receives the results of `Cache::fetch_many_async`, in the order of the keys.

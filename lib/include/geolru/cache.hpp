@@ -54,7 +54,8 @@ struct WaitFor {
 
 /// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. Any call may throw
 /// std::bad_alloc. Only these calls block:
-///   - `get_or_load`, `fetch`, their `_many` forms, `fetch_entry`, `scan_peers` and the atomic calls;
+///   - `get_or_load`, `fetch`, their `_many` forms, `fetch_checked`, `fetch_entry`, `scan_peers` and the
+///     atomic calls;
 ///   - the `wait` calls, `confirm`, `drain` and `close`;
 ///   - a miss of `get`, `read` or `get_many` with `Options::loader`, and a write with
 ///     `Options::confirm_writes`;
@@ -206,6 +207,16 @@ class GEOLRU_API Cache {
   [[nodiscard]] std::vector<std::optional<Value>> get_many(Keys&& keys) {
     return get_many(detail::KeyViews{keys}.all());
   }
+
+  /// Like `fetch`, for callers to whom an absent key means something, such as the end of a session. It asks
+  /// again until the key is found or known to be absent, and after `timeout` reports it as unreachable. That
+  /// happens if no member answers a follower, if the asking member is joining or overloaded, or if a linked
+  /// node that may hold the key is silent. The call waits for other regions unless its reach is `region`.
+  [[nodiscard]] Checked fetch_checked(std::string_view key, std::chrono::milliseconds timeout,
+                                      FetchOptions options = {});
+  /// The same without blocking. See `fetch_async`.
+  void fetch_checked_async(std::string_view key, std::chrono::milliseconds timeout, CheckedCallback done,
+                           FetchOptions options = {});
 
   /// Like `fetch`, but also returns the entry's expiry and tags.
   [[nodiscard]] std::optional<FetchedEntry> fetch_entry(std::string_view key, FetchOptions options = {});
@@ -680,6 +691,8 @@ class GEOLRU_API Cache {
                      const ReaderRef* before_wait = nullptr);
   /// Like `fetch`.
   std::optional<Value> look_up(std::string_view key, bool& hit, FetchOptions options);
+  Checked look_up_checked(std::string_view key, std::chrono::milliseconds timeout, bool& hit,
+                          FetchOptions options);
   std::vector<std::optional<Value>> look_up_many(std::span<const std::string_view> keys, Reading reading,
                                                  std::vector<bool>* hits, FetchOptions options = {});
   /// Like `get_or_load`, but a stored value that equals `rejected` counts as absent.

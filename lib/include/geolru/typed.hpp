@@ -35,6 +35,13 @@ struct TypedEvent {
   std::uint64_t key_hash = 0;  ///< Of the key with its prefix.
 };
 
+/// The result of `TypedCache::fetch_checked`. A value that does not decode counts as absent.
+template <typename T>
+struct TypedChecked {
+  std::optional<T> value = std::nullopt;
+  bool is_unreachable = false;
+};
+
 /// Typed access to a Cache, which has to outlive it. Each call works like the call of Cache with the same
 /// name, and callbacks get keys without their prefix. A value that does not decode counts in `Stats::misses`
 /// and `Stats::decode_misses`, and not as a hit. Calls throw what those of Cache throw, and what the codec
@@ -80,6 +87,13 @@ class TypedCache : public TypedAtomicCalls<T> {
     bool hit = false;
     const std::optional<Value> found = cache_->look_up(full(key), hit, options);
     return decode(*cache_, found, hit);
+  }
+
+  [[nodiscard]] TypedChecked<T> fetch_checked(std::string_view key, std::chrono::milliseconds timeout,
+                                              FetchOptions options = {}) {
+    bool hit = false;
+    const Checked found = cache_->look_up_checked(full(key), timeout, hit, options);
+    return {decode(*cache_, found.value, hit), found.is_unreachable};
   }
 
   [[nodiscard]] Values get_many(std::span<const std::string_view> keys) {
@@ -157,6 +171,19 @@ class TypedCache : public TypedAtomicCalls<T> {
       if (then) then(decode_or_miss(*cache, found, *was_hit));
     };
     cache_->look_up_async(full(key), std::move(report), flag, options);
+  }
+
+  /// An exception from the codec counts as an absent key.
+  void fetch_checked_async(std::string_view key, std::chrono::milliseconds timeout,
+                           Callback<TypedChecked<T>> done, FetchOptions options = {}) {
+    auto hits = std::make_unique<std::vector<bool>>();
+    std::vector<bool>* const flags = hits.get();
+    auto report = [cache = cache_, were_hits = std::move(hits),
+                   then = std::move(done)](const std::vector<Checked>& found) {
+      if (then) then({decode_or_miss(*cache, found[0].value, were_hits->front()), found[0].is_unreachable});
+    };
+    cache_->fetch_many_checked_async(detail::KeyViews{std::span{&key, 1}, prefix_}.all(), timeout,
+                                     std::move(report), options, flags);
   }
 
   /// An exception from the codec counts as a miss.
