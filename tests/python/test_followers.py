@@ -183,6 +183,10 @@ def test_no_asynchronous_call_blocks_the_event_loop(member, follower):
         assert await page.refresh() == await page() == 2
         await asyncio.to_thread(page.invalidate_all)
         assert await page() == 3
+        await page.ainvalidate_all()
+        assert await page() == 4
+        await follower.aset("tagged", 1, tags="t")
+        assert await follower.aerase_tag("t") and "tagged" not in member
 
     versions = itertools.count()
     forbid_blocking(follower)
@@ -254,7 +258,7 @@ def gunicorn(stack, variables, tmp_path):  # noqa: F811
 def member_of(master):
     for path in pathlib.Path("/proc").glob("[0-9]*"):
         try:
-            if (path / "cmdline").read_bytes().endswith(b"\0geolru\0--parent=%d\0" % master.pid):
+            if (path / "cmdline").read_bytes().endswith(b"\0--parent=%d\0" % master.pid):
                 return int(path.name)
         except OSError:
             continue

@@ -60,14 +60,14 @@ def test_only_djangos_own_session_engine_undoes_a_logout(node, monkeypatch, engi
         session["user"] = "Ada"
         session.set_expiry(100)
         session.save()
-        key, look_up = f":1:{session.cache_key}", own.fetch_many
+        key, look_up = f":1:{session.cache_key}", own._own().fetch_many
         eventually(lambda: peer.get(key, {}).get("user") == "Ada" and 50 < peer.ttl(key) <= 100)
 
-        def look_up_before_logout(keys, reach):
-            found = look_up(keys, reach=reach)
+        def look_up_before_logout(*arguments):
+            found = look_up(*arguments)
             assert own.wait_applied(peer.erase(key), 60)
             return found
-        monkeypatch.setattr(own, "fetch_many", look_up_before_logout)
+        monkeypatch.setattr(own._own(), "fetch_many", look_up_before_logout)
         with contextlib.nullcontext() if is_undone else pytest.raises(UpdateError):
             session.save()
         assert (key in own) == is_undone
@@ -77,7 +77,7 @@ def test_only_djangos_own_session_engine_undoes_a_logout(node, monkeypatch, engi
 @pytest.mark.parametrize("is_async", [False, True])
 def test_only_sessions_are_fetched_from_beyond_the_reach_of_the_cache(node, monkeypatch, call, is_async):
     store = importlib.import_module("geolru.django_sessions").SessionStore
-    if is_async and not hasattr(store, "aload"):
+    if is_async and not hasattr(store, "aexists"):
         pytest.skip("this Django has no asynchronous sessions")
 
     def run(name, *arguments):
@@ -151,7 +151,7 @@ def test_djangos_asynchronous_methods_are_atomic_and_need_no_thread(node, monkey
     peer = node(codec="pickle")
     with django_caches("asynchronous", SEEDS=[address_of(peer)]), caches["default"].cache as own:
         assert own.wait_ready(60)
-        monkeypatch.setattr(own, "fetch_many", never)
+        monkeypatch.setattr(own._own(), "fetch_many", never)
         threads = threading.active_count()
         asyncio.run(calls(caches["default"]))
 
@@ -326,3 +326,14 @@ def test_django_get_or_set_knows_the_lag_of_a_function_and_none_of_a_constant():
         assert cache.get_or_set("timed", lambda: geolru.Loaded("old", as_of=0)) == "old"
         assert cache.get_or_set("counter", 0) == 0
         assert cache.get_many(["row", "timed", "counter"]) == {"counter": 0}
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_constant_default_lasts_for_its_timeout_after_a_delete(node, is_async):
+    with django_caches(f"constant {is_async}", seeds=address_of(node())), caches["default"].cache as own:
+        cache = caches["default"]
+        assert own.wait_ready(60) and cache.add("failures", 4) and cache.delete("failures")
+        for start in (0, 7):
+            call = cache.aget_or_set if is_async else cache.get_or_set
+            assert (asyncio.run if is_async else int)(call("failures", start, 60)) == 0
+        assert own.ttl(":1:failures") > 30

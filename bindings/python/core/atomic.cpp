@@ -1,5 +1,5 @@
-// bindings/python/core/atomic.cpp – the methods of `_core.Node` for sliding expiry, confirmations and atomic
-// calls. Those that may wait return a `_core.Pending`, for which Python waits as for a `_core.Call`.
+// bindings/python/core/atomic.cpp – the methods of `_core.Node` for fetches, sliding expiry, confirmations and
+// atomic calls. Those that may wait return a `_core.Pending`, for which Python waits as for a `_core.Call`.
 #include "bindings/python/core/node.hpp"
 
 #include <condition_variable>
@@ -8,6 +8,7 @@
 #include <mutex>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "bindings/python/core/call.hpp"
 #include "bindings/python/core/convert.hpp"
@@ -23,6 +24,7 @@ struct CallResult {
   std::optional<FetchedEntry> entry = std::nullopt;
   std::int64_t number = 0;  ///< The sum of a count, or the turn of a swap.
   WriteToken token = {};    ///< The result of a set or erase.
+  std::vector<Checked> fetched = {};
 };
 
 /// The meeting point of the library's callback and the Python caller. Thread-safe.
@@ -50,6 +52,8 @@ class Pending {
     const std::lock_guard lock{mutex_};
     return result_.value_or(CallResult{});
   }
+
+  std::vector<bool> hits;  ///< Whether each key of a fetch counted as a hit. Only Python's threads use it.
 
  private:
   void post_if_due(std::unique_lock<std::mutex> lock) {
@@ -91,7 +95,8 @@ AtomicOptions atomic_options_of(const Node& node, PyObject* terms) {
                         .renews = flag_of(item_of(terms, 3)),
                         .renews_fully = flag_of(item_of(terms, 4)),
                         .has_fetched = flag_of(item_of(terms, 5)),
-                        .confirm = node.confirms_writes()};
+                        .confirm = node.confirms_writes(),
+                        .needs_member = flag_of(item_of(terms, 6))};
   if (PyObject* const timeout = item_of(terms, 1); timeout != Py_None) options.timeout = duration_of(timeout);
   return options;
 }
@@ -122,7 +127,27 @@ Ref pending_result(SharedPending& pending, Arguments) {
                   result.number);
 }
 
+/// Returns a tuple for each key of a fetch: its value or None, whether it was a hit, and whether it is
+/// unreachable.
+Ref pending_fetched(SharedPending& pending, Arguments) {
+  std::size_t i = 0;
+  return list_of(pending->result().fetched, [&](const Checked& each) {
+    return tuple_of(each.value, bool{pending->hits[i++]}, each.is_unreachable);
+  });
+}
+
 }  // namespace
+
+/// Begins a fetch. Arguments: the keys, the reach or None, and the timeout of a checked fetch or None.
+Ref node_fetch_many(Node& node, Arguments arguments) {
+  const std::vector<std::string_view> keys = keys_of(arguments[0]);
+  const FetchOptions options{.reach = reach_of(arguments[1])};
+  const auto timeout = arguments[2] != Py_None ? std::optional{duration_of(arguments[2])} : std::nullopt;
+  return begin_pending(0, [&](const SharedPending& pending) {
+    const auto finish = [pending](std::vector<Checked> all) { pending->finish({.fetched = std::move(all)}); };
+    node.cache().fetch_many_checked_async(keys, timeout, finish, options, &pending->hits);
+  });
+}
 
 Ref Node::confirmed(WriteToken token) {
   if (confirms_writes_ && !follows_) without_gil([&] { return cache_->confirm(token); });
@@ -223,9 +248,13 @@ Ref node_count(Node& node, Arguments arguments) {
 }
 
 void define_atomic(PyObject* module) {
-  static PyMethodDef of_pending[] = {entry<pending_has_ended>("has_ended"), entry<pending_wait>("wait"),
-                                     entry<pending_listen>("listen"),       entry<pending_result>("result"),
-                                     entry<pending_token>("token"),         {}};
+  static PyMethodDef of_pending[] = {entry<pending_has_ended>("has_ended"),
+                                     entry<pending_wait>("wait"),
+                                     entry<pending_listen>("listen"),
+                                     entry<pending_result>("result"),
+                                     entry<pending_token>("token"),
+                                     entry<pending_fetched>("fetched"),
+                                     {}};
   static PyMethodDef of_entry[] = {entry<entry_data>("data"), {}};
   Box<SharedPending>::define(module, "geolru._core.Pending", of_pending);
   Box<FetchedEntry>::define(module, "geolru._core.Entry", of_entry);

@@ -3,7 +3,6 @@
 #include <condition_variable>
 #include <mutex>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "bindings/python/core/box.hpp"
@@ -256,18 +255,6 @@ void promise_abandon(SharedPromise& promise, Arguments) { promise->abandon(); }
 void promise_note_caller_left(SharedPromise& promise, Arguments) { promise->note_caller_left(); }
 
 }  // namespace
-
-Ref begin_fetch(Cache& cache, std::string_view key, FetchOptions options) {
-  auto state = std::make_shared<CallState>();
-  const auto done = [state, caller = std::this_thread::get_id()](std::optional<Value> value) {
-    const Outcome found = std::this_thread::get_id() == caller ? Outcome::hit : Outcome::loaded;
-    const Outcome outcome = value ? found : Outcome::absent;
-    state->on_report({.outcome = outcome, .value = std::move(value)});
-  };
-  cache.fetch_async(key, done, options);
-  if (const std::optional<Value> hit = state->take_if(Outcome::hit)) return to_python(*hit);
-  return Box<Call>::wrap(std::make_unique<Call>(std::move(state)));
-}
 
 std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptions options,
                                     RefreshMode mode) {

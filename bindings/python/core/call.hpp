@@ -1,4 +1,4 @@
-// bindings/python/core/call.hpp – a fetch or load that is under way. Python builds its blocking calls on the
+// bindings/python/core/call.hpp – a load that is under way. Python builds its blocking calls on the
 // library's asynchronous ones, too, so that Ctrl-C can interrupt them and loaders run as ordinary Python
 // code.
 #pragma once
@@ -13,9 +13,6 @@
 #include <geolru/cache.hpp>
 
 namespace geolru::python {
-
-/// Returns the value as bytes if it is here, and otherwise a `_core.Call`.
-[[nodiscard]] Ref begin_fetch(Cache& cache, std::string_view key, FetchOptions options);
 
 /// Returns the value for a hit, and a `_core.Call` for a miss or for a hit that starts a refresh.
 [[nodiscard]] std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptions options,

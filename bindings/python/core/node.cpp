@@ -42,8 +42,10 @@ Ref node_get_many(Node& node, Arguments arguments) {
                  [](const std::optional<Value>& value) { return to_python(value); });
 }
 
-Ref node_fetch(Node& node, Arguments arguments) {
-  return begin_fetch(node.cache(), key_of(arguments[0]), {.reach = reach_of(arguments[1])});
+/// Returns the value of a hit. Returns None, and counts nothing, if the caller must read the key as usual.
+Ref node_hit(Node& node, Arguments arguments) {
+  const std::optional<FetchedEntry> entry = node.cache().peek(key_of(arguments[0]));
+  return entry && !entry->is_hash && node.cache().reuse(*entry) ? to_python(entry->value) : Ref::none();
 }
 
 Ref node_contains(Node& node, Arguments arguments) {
@@ -142,7 +144,8 @@ void node_close(Node& node, Arguments) {
 void define_node(PyObject* module) {
   static PyMethodDef methods[] = {
       entry<node_get_many>("get_many"),
-      entry<node_fetch>("fetch"),
+      entry<node_fetch_many>("fetch_many"),
+      entry<node_hit>("hit"),
       entry<node_load_many>("load_many"),
       entry<node_contains>("contains"),
       entry<node_ttl>("ttl"),

@@ -71,6 +71,7 @@ Ref node_update(Node& node, Arguments arguments);
 Ref node_watch(Node& node, Arguments arguments);
 
 // The methods of `_core.Node` in atomic.cpp.
+Ref node_fetch_many(Node& node, Arguments arguments);
 Ref node_begin_write(Node& node, Arguments arguments);
 Ref node_confirm(Node& node, Arguments arguments);
 Ref node_touch(Node& node, Arguments arguments);

@@ -64,12 +64,20 @@ class Atomic(Base):
         """Sets `key`, and awaits the write's confirmation, whether or not `confirm_writes` is set."""
         options = entry_options(ttl, tags, refresh_after, stale_if_error)
         write = self._node().begin_write(key, (self._typed(type) or self._codec).encode(value), options)
-        return await arun(self._own(), _decisions.written(self._own(), [write], confirms=True))
+        return await arun(self._own(), _decisions.written(self._own(), [(write, 0)], confirms=True))
 
     async def aerase(self, key: Key) -> WriteToken:
         """Erases `key`, and awaits the write's confirmation, whether or not `confirm_writes` is set."""
         write = self._node().begin_write(key, None, None)
-        return await arun(self._own(), _decisions.written(self._own(), [write], confirms=True))
+        return await arun(self._own(), _decisions.written(self._own(), [(write, 0)], confirms=True))
+
+    async def aerase_tag(self, tag: Key) -> WriteToken:
+        """Erases a tag on a thread, and awaits the confirmation, whether or not `confirm_writes` is set."""
+        node = self._node()
+        token = await _decisions.in_thread(lambda: node.erase_tag(tag))
+        if not self._own().confirms_writes:
+            await self.aconfirm(token)
+        return token
 
     # -- Atomic calls and counters -------------------------------------------------------------------------
 

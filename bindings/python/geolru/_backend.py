@@ -1,29 +1,30 @@
 """What the back ends for Django and Flask-Caching share."""
+import contextlib
 import copy
 import functools
 import hashlib
 import inspect
 import math
 import weakref
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from . import _decisions, _namespaces
+from . import _core, _decisions, _namespaces, _workers
 from ._cache import Cache
-from ._decisions import KEEP, CallTerms, Fetch, R, Steps
+from ._decisions import KEEP, CallTerms, Fetch, R, Steps, Unreachable
 from ._loads import _task_loads, _thread_loads
 from ._loads._borrowing import borrows_always
 from ._loads._terms import Terms, bare
-from ._options import EntryOptions, Reach, entry_options, milliseconds
+from ._options import EntryOptions, Loaded, Reach, entry_options, milliseconds
 from ._process import logger
-from ._replica import MISSING
+from ._replica import MISSING, NOT_HELD, Fetched
 
 FOR_EVER = math.inf
 """A TTL that the library cuts to `max_ttl`."""
 
 _DECIDER_TIMEOUT_MS = 4000
-"""After this time a back end decides by itself, which can lose or repeat a call. The time therefore exceeds
-the 3 s after which a silent decider's successor takes over."""
+"""After this time a member decides by itself, which can lose or repeat a call. The time therefore exceeds the
+3 s after which a silent decider's successor takes over."""
 
 _cut: weakref.WeakSet[Cache] = weakref.WeakSet()  # The caches that have warned of a timeout.
 _emptied: weakref.WeakSet[Cache] = weakref.WeakSet()  # The caches that have warned of a large session.
@@ -32,7 +33,13 @@ _emptied: weakref.WeakSet[Cache] = weakref.WeakSet()  # The caches that have war
 def make_cache(settings: Mapping[str, Any]) -> Cache:
     """Both frameworks cache their own response objects, so the codec is pickle unless another is set."""
     options: dict[str, Any] = {"codec": "pickle", "confirm_writes": True, **settings}
-    return Cache.from_env(**options) if options.pop("from_env", True) else Cache(**options)
+    cache = Cache.from_env(**options) if options.pop("from_env", True) else Cache(**options)
+    _workers.warn_if_unshared(cache)
+    return cache
+
+
+def _is_constant(default: Any) -> bool:
+    return not (callable(default) or isinstance(default, Loaded) or inspect.isawaitable(default))
 
 
 class Backend:
@@ -49,15 +56,16 @@ class Backend:
         self._cache = cache
         self._tag = namespace
         self._reach: Reach | None = None
+        self._raises = False  # A read or an erase that nobody answers raises Unreachable.
         self._is_replicated: bool = summary["replicated"]
         self._max_ttl: float = summary["max_ttl"]
         has_rivals = has_rivals and self._is_replicated
         self._suffix = "@" + hashlib.sha256(namespace.encode()).hexdigest()[:12] if has_rivals else ""
 
-    def with_reach(self, reach: Reach) -> "Backend":
-        """Returns a back end for the same entries, whose fetches have this reach instead of the cache's."""
+    def for_sessions(self) -> "Backend":
+        """Returns a back end for the same entries, which never takes an unreachable key for an absent one."""
         twin = copy.copy(self)
-        twin._reach = reach
+        twin._reach, twin._raises = "everywhere", True
         return twin
 
     def run(self, steps: Steps[R]) -> R:
@@ -77,15 +85,21 @@ class Backend:
     def _place_of(self, key: str, found: Mapping[str, Any]) -> str:
         return key + self._suffix if key + self._suffix in found or self._is_rivals(key) else key
 
-    def _fetch(self, keys: list[str], reach: Reach | None = None) -> Fetch:
-        return Fetch(lambda: self._cache.fetch_many(keys, reach=reach or self._reach),
-                     lambda: self._cache.afetch_many(keys, reach=reach or self._reach))
+    def _fetch(self, keys: list[str], reach: Reach | None = None,
+               waits: bool = False) -> Steps[dict[str, Any]]:
+        """With `waits`, asks again while nobody answers, for as long as the present outage allows."""
+        timeout = self._cache._own().outage.timeout() if waits else None
+        fetched: Fetched = yield Fetch(tuple(keys), reach or self._reach, timeout)
+        found = {key: value for key, value in zip(keys, fetched.values) if value is not MISSING}
+        if waits and self._raises and not (found or fetched.is_answered):
+            raise Unreachable.of_fetch()
+        return found
 
     def _places(self, keys: list[str]) -> Steps[list[str]]:
         """Returns the key under which each of `keys` is written."""
         if not self._suffix:
             return keys
-        found = yield self._fetch(self._candidates(keys))
+        found = yield from self._fetch(self._candidates(keys))
         return [self._place_of(key, found) for key in keys]
 
     def _values(self, keys: list[str], found: Mapping[str, Any]) -> dict[str, Any]:
@@ -99,15 +113,19 @@ class Backend:
                 values[key] = found[place]
         return values
 
-    def get_many(self, keys: list[str]) -> dict[str, Any]:
-        return self._values(keys, self._cache.fetch_many(self._candidates(keys), reach=self._reach))
+    def hit(self, key: str) -> dict[str, Any] | None:
+        """The short way of `get_many` for one key. Returns None unless this node holds the key."""
+        if self._suffix or (value := self._cache._own().hit(key)) is NOT_HELD:
+            return None
+        return {} if value is MISSING else self._values([key], {key: value})
 
-    async def aget_many(self, keys: list[str]) -> dict[str, Any]:
-        return self._values(keys, await self._cache.afetch_many(self._candidates(keys), reach=self._reach))
+    def get_many(self, keys: list[str], is_session: bool = False) -> Steps[dict[str, Any]]:
+        """A miss would end a session, so the read of one waits for an answer."""
+        return self._values(keys, (yield from self._fetch(self._candidates(keys), waits=is_session)))
 
-    def _find(self, key: str) -> Steps[tuple[str, bool]]:
+    def _find(self, key: str, waits: bool = False) -> Steps[tuple[str, bool]]:
         """Fetches a key before a change. Returns its place, and whether it has a value."""
-        found = yield self._fetch(self._candidates([key]))
+        found = yield from self._fetch(self._candidates([key]), waits=waits)
         return self._place_of(key, found), bool(self._values([key], found))
 
     # -- Writing -------------------------------------------------------------------------------------------
@@ -123,7 +141,16 @@ class Backend:
     def _terms(self, ttl: float | None = None) -> CallTerms:
         """The terms of an atomic call on a key that has just been fetched."""
         return CallTerms(entry_options(ttl, self._tag, reach=self._reach), _DECIDER_TIMEOUT_MS,
-                         alone_if_unreachable=True, renews_fully=True, has_fetched=True)
+                         alone_if_unreachable=True, renews_fully=True, has_fetched=True, needs_member=True)
+
+    def _or_else(self, call: Steps[R], failure: R, is_session: bool = False) -> Steps[R]:
+        """Returns `failure` for a follower's atomic call that has no answer, so that a lock stays closed."""
+        try:
+            return (yield from call)
+        except Unreachable:
+            if is_session or not self._cache._own().role.writes_wait:
+                raise
+            return failure
 
     def _note_refused(self, key: str, error: ValueError, is_session: bool = False) -> None:
         if not is_session:
@@ -143,25 +170,36 @@ class Backend:
         if ttl <= 0:
             yield from self.delete_many(list(entries))
             return []
-        refused, writes, replica = [], [], self._cache._own()
+        refused, replica = [], self._cache._own()
         options = entry_options(self._checked(ttl), self._tag)
-        for (key, value), place in zip(entries.items(), (yield from self._places(list(entries)))):
-            try:
-                writes.append(replica.node.begin_write(place, replica.codec.encode(value), options))
-            except ValueError as error:  # A page that is too large to cache must still be served.
-                empty = replica.codec.encode({}) if is_session else None
-                writes.append(replica.node.begin_write(place, empty, options))
-                self._note_refused(key, error, is_session)
-                refused.append(key)
-        if writes:
-            yield from _decisions.written(replica, writes)
+
+        def begin(places: list[str]) -> Iterator[tuple[_core.Pending, int]]:
+            for (key, value), place in zip(entries.items(), places):
+                try:
+                    data = replica.codec.encode(value)
+                    yield replica.node.begin_write(place, data, options), len(data)
+                except ValueError as error:  # A page that is too large to cache must still be served.
+                    empty = replica.codec.encode({}) if is_session else None
+                    yield replica.node.begin_write(place, empty, options), 0
+                    self._note_refused(key, error, is_session)
+                    refused.append(key)
+
+        if entries:
+            yield from _decisions.written(replica, begin((yield from self._places(list(entries)))))
         return refused
 
     def add(self, key: str, value: Any, ttl: float, is_session: bool = False) -> Steps[bool]:
-        """Stores the value unless the key has one."""
-        place, exists = yield from self._find(key)
+        """Stores the value unless the key has one.
+
+        For a session, a call without an answer raises, because Django would try 10,000 other keys.
+        """
+        # A new session waits only for this node to be ready, since the silence of others does not matter.
+        place, exists = yield from self._find(key, is_session and not self._cache.wait_ready(0))
         if ttl <= 0:
             return not exists
+        return (yield from self._or_else(self._add_at(key, place, value, ttl, is_session), False, is_session))
+
+    def _add_at(self, key: str, place: str, value: Any, ttl: float, is_session: bool) -> Steps[bool]:
         replica, terms = self._cache._own(), self._terms(self._checked(ttl))
         try:
             return (yield from _decisions.add(replica, place, value, terms))
@@ -173,12 +211,13 @@ class Backend:
         """Stores the value if the key has one, in a way that cannot undo a concurrent logout."""
         if ttl <= 0:
             return (yield from self.touch(key, ttl))
-        place, _ = yield from self._find(key)
+        place, _ = yield from self._find(key, is_session)
         replica, terms = self._cache._own(), self._terms(self._checked(ttl))
 
         def write(new: Any) -> Steps[tuple[bool, Any]]:
-            return _decisions.modify(replica, place, lambda old: KEEP if old is MISSING else new, False,
+            call = _decisions.modify(replica, place, lambda old: KEEP if old is MISSING else new, False,
                                      terms)
+            return self._or_else(call, (False, None), is_session)
 
         try:
             return (yield from write(value))[0]
@@ -188,15 +227,24 @@ class Backend:
             self._note_refused(key, error, is_session)
         return (yield from write({}))[0]
 
-    def _load_terms(self, default: Any, ttl: float) -> tuple[EntryOptions | None, Terms]:
+    def _get_or_add(self, key: str, constant: Any, ttl: float) -> Steps[Any]:
+        """A constant comes from no source. As a load, it would expire early after an erase of the key."""
+        found = yield from self._fetch(self._candidates([key]))
+        if not (values := self._values([key], found)):
+            with contextlib.suppress(Unreachable):
+                yield from self._add_at(key, self._place_of(key, found), constant, ttl, False)
+                values = yield from self.get_many([key])
+        return values.get(key, constant)
+
+    def _load_terms(self, ttl: float) -> tuple[EntryOptions | None, Terms]:
         options = entry_options(self._checked(ttl), self._tag, reach=self._reach)
-        if not callable(default):  # A constant comes from no source, and may be the start of a counter.
-            options = entry_options(ttl, self._tag, reach=self._reach, source_lag=0, verify_share=0)
         # `default` belongs to the request, so a refresh must not outlive that.
         return options, Terms(namespace=self._tag, borrows=borrows_always)
 
     def get_or_set(self, key: str, default: Any, ttl: float) -> Any:
-        """Loads `default`, or calls it. A value that is too large is returned without being stored."""
+        """Stores `default`, or loads its result. A value that is too large is returned and not stored."""
+        if _is_constant(default):
+            return self.run(self._get_or_add(key, default, ttl))
         value = MISSING
 
         def load() -> Any:
@@ -206,7 +254,7 @@ class Backend:
 
         try:
             return _thread_loads.get_or_load(self._cache, self.run(self._places([key]))[0],
-                                             functools.partial(load), *self._load_terms(default, ttl))
+                                             functools.partial(load), *self._load_terms(ttl))
         except ValueError as error:
             if not str(error).startswith("geolru:"):  # The error is that of `default`.
                 raise
@@ -224,11 +272,13 @@ class Backend:
             return value
 
         if ttl <= 0:
-            found = await self.aget_many([key])
+            found = await self.arun(self.get_many([key]))
             return found[key] if found else bare(await load())
+        if _is_constant(default):
+            return await self.arun(self._get_or_add(key, default, ttl))
         try:
             return await _task_loads.get_or_load(self._cache, (await self.arun(self._places([key])))[0],
-                                                 functools.partial(load), *self._load_terms(default, ttl))
+                                                 functools.partial(load), *self._load_terms(ttl))
         except ValueError as error:
             if not str(error).startswith("geolru:"):
                 raise
@@ -243,31 +293,46 @@ class Backend:
                 yield from _decisions.erase(self._cache._own(), [place])
             return exists
         replica, new_ttl = self._cache._own(), milliseconds("timeout", self._checked(ttl))
-        return (yield from _decisions.expire(replica, place, new_ttl, self._terms()))
+        return (yield from self._or_else(_decisions.expire(replica, place, new_ttl, self._terms()), False))
 
     def increment(self, key: str, delta: int, start: Any = MISSING, ttl: float | None = None) -> Steps[Any]:
-        """Returns the new number, or MISSING if there is neither a value nor a `start`. Keeps the expiry."""
+        """Returns the new number, and keeps the expiry.
+
+        Returns MISSING if there is neither a value nor a `start`, or if a follower gets no answer.
+        """
         def step(old: Any) -> Any:
             return KEEP if old is MISSING else old + delta
 
         place, _ = yield from self._find(key)
-        replica = self._cache._own()
-        return (yield from _decisions.modify_or(replica, place, step, start, True, self._terms(ttl)))
+        call = _decisions.modify_or(self._cache._own(), place, step, start, True, self._terms(ttl))
+        return (yield from self._or_else(call, MISSING))
 
     # -- Erasing -------------------------------------------------------------------------------------------
 
+    def _own_places(self, keys: list[str]) -> Steps[list[str]]:
+        if self._suffix:
+            yield from self._fetch(keys)
+        return [place for place in self._candidates(keys) if not self._is_rivals(place)]
+
     def delete_many(self, keys: list[str]) -> Steps[bool]:
         """Erases the keys on every node, and returns whether this one, or its member, held any."""
-        if self._suffix:
-            yield self._fetch(keys)
-        places = [place for place in self._candidates(keys) if not self._is_rivals(place)]
+        places = yield from self._own_places(keys)
         if self._cache._own().role.has_own_entries:
             was_held = any(place in self._cache for place in places)
         else:
-            was_held = bool((yield self._fetch(places, "region")))
+            was_held = bool((yield from self._fetch(places, "region")))
         if places:
             yield from _decisions.erase(self._cache._own(), places)
         return was_held
+
+    def end_sessions(self, keys: list[str]) -> Steps[None]:
+        """Erases one key or more. If no member takes the erase, a follower raises and repeats it later."""
+        replica, places = self._cache._own(), (yield from self._own_places(keys))
+        token = yield from _decisions.erase(replica, places)
+        if replica.role.writes_wait and not (yield from _decisions.confirm(replica, token)):
+            # A member answers a fetch only after it has the follower's earlier writes.
+            yield from self._fetch(places, "region", waits=True)
+            yield from _decisions.erase(replica, places)  # A repeated write has no confirmation.
 
     def clear(self, prefixes: Iterable[str]) -> None:
         """The entries of release 0.2 have no tags. They are known by the prefixes of their keys."""

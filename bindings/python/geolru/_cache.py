@@ -167,7 +167,10 @@ class Cache(Constructible, Reading, Loading, Atomic):
         return self._node().wait_applied(token, timeout_of(timeout))
 
     def wait_ready(self, timeout: Duration | None = None) -> bool:
-        """Waits until this node has caught up, or has found no peer for `connect_timeout`."""
+        """Waits until a member has caught up, or has found no peer for `connect_timeout`.
+
+        A follower is ready only while it has a member, so give it a timeout.
+        """
         return self._node().wait_ready(timeout_of(timeout))
 
     def drain(self, timeout: Duration | None = 30) -> bool:

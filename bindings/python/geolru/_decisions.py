@@ -1,24 +1,29 @@
 """The atomic calls as generators, which yield each request that they wait for, for threads and tasks."""
+import asyncio
 import enum
-from collections.abc import Awaitable, Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Iterable
 from typing import Any, Literal, NamedTuple, TypeVar, cast
 
 from . import _codecs, _core
-from ._options import EntryOptions, Key, WriteToken
+from ._options import EntryOptions, Key, Reach, WriteToken
 from ._replica import MISSING, Replica
 
 
 class Fetch(NamedTuple):
-    """The step that fetches keys, for a thread and for a task. Its `yield` returns the values found."""
+    """The step that calls `Replica.fetch_many` or `afetch_many`. Its `yield` returns their result."""
 
-    run: Callable[[], dict[str, Any]]
-    arun: Callable[[], Awaitable[dict[str, Any]]]
+    keys: tuple[Key, ...]
+    reach: Reach | None
+    timeout: int | None
 
 
 R = TypeVar("R")
 Steps = Generator[_core.Pending | Fetch, Any, R]
 
 _WRITTEN, _DECLINED, _UNREACHABLE, _UNKNOWN = range(4)
+
+# A follower's write has a second to reach its member, so a batch goes out in parts of at most these sizes.
+_PART_WRITES, _PART_BYTES = 1024, 1 << 20
 
 
 class _Keep(enum.Enum):
@@ -30,7 +35,7 @@ KEEP = _Keep.KEEP
 
 
 class Unreachable(TimeoutError):
-    """The node that decides a key's atomic calls did not answer in time."""
+    """No answer came in time: from the decider of an atomic call, or to a fetch with a timeout."""
 
     def __init__(self, may_have_run: bool = True) -> None:
         super().__init__("geolru: the key's decider did not answer, so the call may have taken effect"
@@ -40,7 +45,13 @@ class Unreachable(TimeoutError):
         """False if the call certainly took no effect."""
 
     def __reduce__(self) -> Any:
-        return Unreachable, (self.may_have_run,)
+        return Unreachable, (self.may_have_run,), {"args": self.args}
+
+    @classmethod
+    def of_fetch(cls) -> "Unreachable":
+        error = cls(False)
+        error.args = ("geolru: no node that could know the key answered in time, so it may exist",)
+        return error
 
 
 class CallTerms(NamedTuple):
@@ -52,6 +63,7 @@ class CallTerms(NamedTuple):
     renews: bool = False
     renews_fully: bool = False
     has_fetched: bool = False
+    needs_member: bool = False
 
 
 class _Result(NamedTuple):
@@ -69,7 +81,7 @@ def run(replica: Replica, steps: Steps[R]) -> R:
         except StopIteration as end:
             return cast(R, end.value)
         if isinstance(pending, Fetch):
-            found = pending.run()
+            found = replica.fetch_many(pending.keys, pending.reach, None, pending.timeout)
         else:
             replica.blocking(cast(_core.Call, pending)).wait()
 
@@ -82,7 +94,7 @@ async def arun(replica: Replica, steps: Steps[R]) -> R:
         except StopIteration as end:
             return cast(R, end.value)
         if isinstance(pending, Fetch):
-            found = await pending.arun()
+            found = await replica.afetch_many(pending.keys, pending.reach, None, pending.timeout)
         else:
             await replica.end_of(cast(_core.Call, pending))
 
@@ -100,10 +112,21 @@ def confirm(replica: Replica, token: str) -> Steps[bool]:
     return (yield from _result(replica.node.confirm(token))).is_written
 
 
-def written(replica: Replica, writes: list[_core.Pending], confirms: bool = False) -> Steps[WriteToken]:
-    """Waits for one write or more, and with `confirms` or `confirm_writes` for their confirmation."""
-    yield from (write for write in writes if not write.has_ended())
-    token = writes[-1].token()
+def written(replica: Replica, writes: Iterable[tuple[_core.Pending, int]],
+            confirms: bool = False) -> Steps[WriteToken]:
+    """Waits for one write or more, and with `confirms` or `confirm_writes` for their confirmation.
+
+    Iterating over `writes` begins each write, and yields it with its size.
+    """
+    part, size = [], 0
+    for last, its_size in writes:
+        part.append(last)
+        size += its_size
+        if len(part) == _PART_WRITES or size >= _PART_BYTES:
+            yield from (write for write in reversed(part) if not write.has_ended())
+            part, size = [], 0
+    yield from (write for write in reversed(part) if not write.has_ended())
+    token = last.token()
     is_confirmed = replica.role.writes_wait and replica.confirms_writes
     if (confirms or replica.confirms_writes) and not is_confirmed:
         yield from confirm(replica, token)
@@ -112,7 +135,12 @@ def written(replica: Replica, writes: list[_core.Pending], confirms: bool = Fals
 
 def erase(replica: Replica, keys: Iterable[Key]) -> Steps[WriteToken]:
     """Erases one key or more, and waits for the confirmation if `confirm_writes` is set."""
-    return (yield from written(replica, [replica.node.begin_write(key, None, None) for key in keys]))
+    return (yield from written(replica, ((replica.node.begin_write(key, None, None), 0) for key in keys)))
+
+
+async def in_thread(write: Callable[[], WriteToken]) -> WriteToken:
+    """Awaits a write that only has a blocking form. It happens even if the task is cancelled meanwhile."""
+    return await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, write))
 
 
 def add(replica: Replica, key: Key, value: Any, terms: CallTerms) -> Steps[bool]:

@@ -38,6 +38,6 @@ class Bound(functools.partial[Any]):
     def __getattr__(self, name: str) -> Any:
         if name in ("__wrapped__", "ainvalidate", "cache_key", "invalidate", "refresh"):
             return functools.partial(getattr(self.func, name), *self.args)
-        if name in ("__name__", "__qualname__", "invalidate_all"):
+        if name in ("__name__", "__qualname__", "ainvalidate_all", "invalidate_all"):
             return getattr(self.func, name)
         raise AttributeError(name)

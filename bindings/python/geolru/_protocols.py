@@ -34,6 +34,9 @@ class CachedFunction(Protocol[P, R_co]):
     def invalidate_all(self) -> WriteToken:
         """Erases all results of the function, on every node. For a method, those of all instances."""
 
+    async def ainvalidate_all(self) -> WriteToken:
+        """`invalidate_all` for asyncio. It runs on a thread, because a member scans its entries."""
+
     def cache_key(self, *args: Any, **kwargs: Any) -> Key:
         """Returns the key of the result for these arguments."""
 

@@ -4,14 +4,21 @@ from collections.abc import Iterable
 from typing import Any
 
 from ._base import Base, K, as_keys
+from ._decisions import Unreachable
 from ._loads import _thread_loads
 from ._loads._terms import PLAIN, Terms
-from ._options import Key, Reach, checked_reach
-from ._replica import MISSING
+from ._options import Duration, Key, Reach, checked_reach, milliseconds
+from ._replica import MISSING, NOT_HELD, Fetched
 
 
 def _found(keys: tuple[K, ...], values: Iterable[Any]) -> dict[K, Any]:
     return {key: value for key, value in zip(keys, values) if value is not MISSING}
+
+
+def _only(fetched: Fetched, limit: int | None) -> Any:
+    if limit is not None and not fetched.is_answered:
+        raise Unreachable.of_fetch()
+    return fetched.values[0]
 
 
 class Reading(Base):
@@ -41,28 +48,39 @@ class Reading(Base):
             return _found(wanted, (self._load(key, type) for key in wanted))
         return _found(wanted, (replica.decode(data, True, typed) for data in replica.node.get_many(wanted)))
 
-    def fetch(self, key: Key, default: Any = None, *, type: Any = None, reach: Reach | None = None) -> Any:
+    def fetch(self, key: Key, default: Any = None, *, type: Any = None, reach: Reach | None = None,
+              timeout: Duration | None = None) -> Any:
         """Like `get`, but a miss waits up to `fetch_timeout` for the nodes that hold the key.
 
         Use it for values that are only ever set, such as sessions: full nodes each hold a part of the keys.
         `type` and `reach` are those of `get_or_load`.
+
+        With `timeout`, `default` means that the key is absent. The call asks again until it knows, also in
+        other regions unless its reach is "region", and raises Unreachable after that time.
         """
-        [value] = self._own().fetch_many((key,), checked_reach(reach), self._typed(type))
+        limit = None if timeout is None else milliseconds("timeout", timeout)
+        replica, reach, codec = self._own(), checked_reach(reach), self._typed(type)
+        if (value := replica.hit(key, codec)) is NOT_HELD:
+            value = _only(replica.fetch_many((key,), reach, codec, limit), limit)
         return default if value is MISSING else value
 
-    async def afetch(self, key: Key, default: Any = None, *, type: Any = None,
-                     reach: Reach | None = None) -> Any:
+    async def afetch(self, key: Key, default: Any = None, *, type: Any = None, reach: Reach | None = None,
+                     timeout: Duration | None = None) -> Any:
         """`fetch` for asyncio."""
-        [value] = await self._own().afetch_many((key,), checked_reach(reach), self._typed(type))
+        limit = None if timeout is None else milliseconds("timeout", timeout)
+        replica, reach, codec = self._own(), checked_reach(reach), self._typed(type)
+        if (value := replica.hit(key, codec)) is NOT_HELD:
+            value = _only(await replica.afetch_many((key,), reach, codec, limit), limit)
         return default if value is MISSING else value
 
     def fetch_many(self, keys: Iterable[K], *, type: Any = None, reach: Reach | None = None) -> dict[K, Any]:
         """Like `fetch` for all keys at once. The result lacks the keys that missed."""
         wanted = as_keys(keys)
-        return _found(wanted, self._own().fetch_many(wanted, checked_reach(reach), self._typed(type)))
+        return _found(wanted, self._own().fetch_many(wanted, checked_reach(reach), self._typed(type)).values)
 
     async def afetch_many(self, keys: Iterable[K], *, type: Any = None,
                           reach: Reach | None = None) -> dict[K, Any]:
         """`fetch_many` for asyncio."""
         wanted = as_keys(keys)
-        return _found(wanted, await self._own().afetch_many(wanted, checked_reach(reach), self._typed(type)))
+        fetched = await self._own().afetch_many(wanted, checked_reach(reach), self._typed(type))
+        return _found(wanted, fetched.values)

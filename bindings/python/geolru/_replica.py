@@ -1,25 +1,26 @@
 """The node that one process has opened for a Cache."""
 import asyncio
 import contextlib
-import errno
 import functools
 import inspect
 import logging
-import os
 import queue
 import threading
 import time
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
-from . import _core, _process
+from . import _core, _process, _snapshots
 from ._codecs import Codec, Raw
 from ._options import Key, Reach, milliseconds
+from ._outage import Outage
 
 Log = Callable[[int, str], object]
 
 MISSING = _core.MISSING
 """Stands for a miss, since None is a value."""
+
+NOT_HELD = object()
 
 _LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
 
@@ -28,22 +29,17 @@ _LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
 _JOINING_MAX = 1.0
 _POLL = 0.005
 
-_WORKERS_MAX = 4096
+# A long list of keys is fetched in parts of this size, each of which has its own `fetch_timeout`.
+_FETCH_PART = 512
 
 
 def _log_line(log: Log, level: int, text: str) -> None:
     log(_LEVELS[level], text)
 
 
-def _open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: bytes) -> _core.Node:
-    """Gives the node the first numbered subdirectory for snapshots that no other node has locked."""
-    for number in range(_WORKERS_MAX):
-        try:
-            return open_node(os.path.join(parent, b"%d" % number))
-        except OSError as error:
-            if error.errno != errno.EBUSY:
-                raise
-    raise OSError(errno.EBUSY, f"geolru: {_WORKERS_MAX} running nodes already use this snapshot_dir", parent)
+class Fetched(NamedTuple):
+    values: list[Any]  # Has a value or MISSING for each key.
+    is_answered: bool  # False if a key that is missing may exist.
 
 
 class GreenCall:
@@ -104,12 +100,14 @@ class Replica:
         log_mailbox = self.process.log.mailbox if self.has_threads else None
         open_node = functools.partial(options.open, log_mailbox, functools.partial(_log_line, log), local)
         snapshots = b"" if local else summary["snapshot_dir"]
-        self.node = _open_in_free_directory(open_node, snapshots) if snapshots else open_node(b"")
+        self.node = _snapshots.open_in_free_directory(open_node, snapshots) if snapshots else open_node(b"")
+        self.outage = Outage(self.node)
         if self.has_threads:
             self.process.log.start()
             self.process.calls.start()
         self.is_joining = summary["replicated"] and not local and self.role.joins
-        self._joined_by = time.monotonic() + min(_JOINING_MAX, summary["connect_timeout"])
+        self.connect_timeout: float = summary["connect_timeout"]
+        self._joined_by = time.monotonic() + min(_JOINING_MAX, self.connect_timeout)
 
     def close(self) -> None:
         deadline = time.monotonic() + self.role.refresh_wait
@@ -153,31 +151,56 @@ class Replica:
             else:
                 await asyncio.sleep(_POLL)
 
-    def fetch_many(self, keys: tuple[Key, ...], reach: Reach | None, codec: Codec | None) -> list[Any]:
-        """Returns a value or MISSING for each key."""
-        self.join(keys)
-        begun = [self.node.fetch(key, reach) for key in keys]
-        for call in begun:
-            if not isinstance(call, bytes):
-                self.blocking(call).wait()
-        return [self._fetched(each, codec) for each in begun]
+    def hit(self, key: Key, codec: Codec | None = None) -> Any:
+        """The short way of a fetch. Returns the value or MISSING, or NOT_HELD if it takes `fetch_many`."""
+        if (data := self.node.hit(key)) is None:
+            return NOT_HELD
+        self.outage.note_answer()
+        return self.decode(data, True, codec)
 
-    def _fetched(self, ended: bytes | _core.Call, codec: Codec | None) -> Any:
-        if isinstance(ended, bytes):
-            return self.decode(ended, True, codec)
-        return self.decode(ended.result(), False, codec)
+    def _begin_fetch(self, keys: tuple[Key, ...], reach: Reach | None,
+                     timeout: int | None) -> list[_core.Pending]:
+        return [self.node.fetch_many(keys[first:first + _FETCH_PART], reach, timeout)
+                for first in range(0, len(keys), _FETCH_PART)]
+
+    def _fetched(self, parts: list[_core.Pending], codec: Codec | None, began: float) -> Fetched:
+        values, unreachable = [], 0
+        for part in parts:
+            for data, was_hit, is_unreachable in part.fetched():
+                values.append(self.decode(data, was_hit, codec))
+                unreachable += is_unreachable
+        if unreachable < len(values):
+            self.outage.note_answer()
+        elif unreachable:
+            self.outage.note_silence(began)
+        return Fetched(values, not unreachable)
+
+    def fetch_many(self, keys: tuple[Key, ...], reach: Reach | None, codec: Codec | None,
+                   timeout: int | None = None) -> Fetched:
+        """With a timeout, this is a checked fetch, which waits for a joining node by itself."""
+        began = time.monotonic()
+        if timeout is None:
+            self.join(keys)
+        parts = self._begin_fetch(keys, reach, timeout)
+        for part in parts:
+            if not part.has_ended():
+                self.blocking(cast(_core.Call, part)).wait()
+        return self._fetched(parts, codec, began)
 
     def blocking(self, call: _core.Call) -> _core.Call | GreenCall:
         """Returns the form of `call` for which this thread may wait."""
         return GreenCall(call, self.mailbox) if self._is_green else call
 
-    async def afetch_many(self, keys: tuple[Key, ...], reach: Reach | None, codec: Codec | None) -> list[Any]:
-        await self.ajoin(keys)
-        begun = [self.node.fetch(key, reach) for key in keys]
-        for call in begun:
-            if not isinstance(call, bytes):
-                await self.end_of(call)
-        return [self._fetched(each, codec) for each in begun]
+    async def afetch_many(self, keys: tuple[Key, ...], reach: Reach | None, codec: Codec | None,
+                          timeout: int | None = None) -> Fetched:
+        began = time.monotonic()
+        if timeout is None:
+            await self.ajoin(keys)
+        parts = self._begin_fetch(keys, reach, timeout)
+        for part in parts:
+            if not part.has_ended():
+                await self.end_of(cast(_core.Call, part))
+        return self._fetched(parts, codec, began)
 
     def end_of(self, call: _core.Call) -> asyncio.Future[None]:
         """Returns a future of the running event loop for the end of a call that has no loader."""

@@ -1,13 +1,17 @@
 """What a worker of a server does with all its caches when it starts and when it stops."""
+import gc
+import math
+import os
 import sys
 import time
+from collections.abc import Callable
 
-from . import _base, _options, _process
+from . import _base, _markers, _options, _process
 from ._options import Duration
+from ._replica import Replica
 
 WARMING_SECONDS_MAX = 30
-NOT_WARM = (f"The caches are not warm after {WARMING_SECONDS_MAX} s, so this worker serves with fewer "
-            "entries; see cache.health()")
+NOT_WARM = "The caches are not warm yet, so this worker serves with fewer entries; see cache.health()"
 
 _DRAINING_SECONDS_MAX = 5
 _POLL_SECONDS = 0.01
@@ -28,19 +32,49 @@ def all_caches() -> list[_base.Base]:
     return [cache for cache in list(_base.caches.values()) if cache._closed_in is not process]
 
 
+def _open_and_wait(seconds_for: Callable[[Replica], float], goes_on: Callable[[], bool]) -> bool:
+    began = time.monotonic()
+    cold = [cache._own() for cache in all_caches()]
+    while cold := [replica for replica in cold if not replica.node.health()["warm"]]:
+        if time.monotonic() >= began + max(map(seconds_for, cold)) or not goes_on():
+            return False
+        time.sleep(_POLL_SECONDS)
+    return True
+
+
+def warm_up(goes_on: Callable[[], bool] = lambda: True) -> bool:
+    """`open_all` for a new worker. A follower has nothing to copy, and waits only for its member's answer."""
+    def seconds_for(replica: Replica) -> float:
+        return min(WARMING_SECONDS_MAX, math.inf if replica.role.joins else replica.connect_timeout)
+
+    return _open_and_wait(seconds_for, goes_on)
+
+
 def open_all(timeout: Duration | None = 5) -> bool:
     """Opens this process's caches, also those in Django's settings, and waits until they are warm.
 
     Call it when a worker starts, so that the worker copies the entries before an older one leaves. Returns
     False after the timeout; the caches then go on copying. Caches that this process has closed stay closed.
     """
-    deadline = time.monotonic() + _options.timeout_of(timeout) / 1000
-    cold = [cache._node() for cache in all_caches()]
-    while cold := [node for node in cold if not node.health()["warm"]]:
-        if time.monotonic() >= deadline:
-            return False
-        time.sleep(_POLL_SECONDS)
-    return True
+    seconds = _options.timeout_of(timeout) / 1000
+    return _open_and_wait(lambda _: seconds, lambda: True)
+
+
+def _has_other_workers() -> bool:
+    """These servers do not tell an application their configuration, so it is found through its class."""
+    for server in ("gunicorn", "uvicorn", "hypercorn"):
+        kind = getattr(sys.modules.get(f"{server}.config"), "Config", None)
+        if kind and any(type(each) is kind and each.workers > 1 for each in gc.get_referrers(kind)):
+            return True
+    return getattr(sys.modules.get("uwsgi"), "numproc", 1) > 1
+
+
+def warn_if_unshared(cache: _base.Base) -> None:
+    """Warns, in one of a server's workers, of a cache that the application expects them to share."""
+    is_local = not cache._options.summary()["replicated"]
+    if is_local and _has_other_workers() and _markers.claim(f"unshared-{os.getpgrp()}"):
+        _process.logger.warning("Each worker of this server has its own cache, so they share no logins, "
+                                "locks or invalidations; set the option listen, seeds or follow")
 
 
 def drain_all() -> None:

@@ -5,39 +5,24 @@
 A lifespan of your own can enter it with `async with geolru.asgi.lifespan():`.
 
 On SIGHUP, uvicorn replaces its workers one by one, but stops the next while the new one still imports its
-modules. So a worker that stops first waits for the younger workers. A worker shows that it is warm by binding
-an abstract Unix socket that is named after its process id.
+modules. So a worker that stops first waits for the younger workers. A worker shows that it is warm by
+claiming a marker that is named after its process id.
 """
 import asyncio
 import contextlib
 import multiprocessing
 import os
 import pathlib
-import socket
 import time
 from collections.abc import AsyncIterator
 
-from . import _process, _workers
+from . import _markers, _process, _workers
 
 _POLL_SECONDS = 0.05
 
 
-def _address_of(pid: int) -> str:
-    return f"\0geolru-warm-{pid}"
-
-
-def _announce_warmth() -> None:
-    """The socket stays open until the process ends."""
-    with contextlib.suppress(OSError):
-        marker = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        with contextlib.closing(marker):
-            marker.bind(_address_of(os.getpid()))
-            marker.detach()
-
-
 def _is_warm(pid: int) -> bool:
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
-        return probe.connect_ex(_address_of(pid)) == 0
+    return _markers.is_claimed(f"warm-{pid}")
 
 
 def _younger_workers() -> list[int]:
@@ -68,9 +53,9 @@ def _leave() -> None:
 @contextlib.asynccontextmanager
 async def lifespan(app: object = None) -> AsyncIterator[None]:
     """Opens the caches and waits until they are warm. At the end, hands their keys over and closes them."""
-    if not await asyncio.to_thread(_workers.open_all, _workers.WARMING_SECONDS_MAX):
+    if not await asyncio.to_thread(_workers.warm_up):
         _process.logger.warning(_workers.NOT_WARM)
-    _announce_warmth()
+    _markers.claim(f"warm-{os.getpid()}")
     try:
         yield
     finally:

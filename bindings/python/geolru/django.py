@@ -25,7 +25,6 @@ from . import _backend, _namespaces
 from ._cache import Cache
 from ._decisions import Steps
 from ._loads._terms import bare
-from ._options import Reach
 from ._process import logger
 from ._replica import MISSING
 
@@ -110,10 +109,10 @@ class GeolruCache(BaseCache):  # type: ignore
             for other in _configured().values())
         self._entries = _backend.Backend(self.cache, _namespaces.tag_of("django", self._location), has_rivals)
 
-    def _with_reach(self, reach: Reach) -> "GeolruCache":
-        """Returns a back end for the same entries, whose fetches have this reach instead of the cache's."""
+    def _for_sessions(self) -> "GeolruCache":
+        """See `Backend.for_sessions`."""
         twin = copy.copy(self)
-        twin._entries = self._entries.with_reach(reach)
+        twin._entries = self._entries.for_sessions()
         for name in vars(self):
             # Tracing tools replace an instance's methods with wrappers, which would call the original.
             if callable(getattr(type(self), name, None)):
@@ -129,27 +128,35 @@ class GeolruCache(BaseCache):  # type: ignore
         seconds = self.default_timeout if timeout is DEFAULT_TIMEOUT else timeout
         return _backend.FOR_EVER if seconds is None else float(seconds)
 
+    def _get_many(self, keys: Iterable[Any], version: int | None) -> Steps[dict[Any, Any]]:
+        given = {self._key(key, version): key for key in keys}
+        found = yield from self._entries.get_many(list(given), all(map(_is_session, given.values())))
+        return {given[made]: value for made, value in found.items()}
+
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
         made = self._key(key, version)
-        return self._entries.get_many([made]).get(made, default)
+        if (found := self._entries.hit(made)) is None:
+            found = self._entries.run(self._entries.get_many([made], _is_session(key)))
+        return found.get(made, default)
 
     async def aget(self, key: Any, default: Any = None, version: int | None = None) -> Any:
         made = self._key(key, version)
-        return (await self._entries.aget_many([made])).get(made, default)
+        if (found := self._entries.hit(made)) is None:
+            found = await self._entries.arun(self._entries.get_many([made], _is_session(key)))
+        return found.get(made, default)
 
     def get_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
-        given = {self._key(key, version): key for key in keys}
-        return {given[made]: value for made, value in self._entries.get_many(list(given)).items()}
+        return self._entries.run(self._get_many(keys, version))
 
     async def aget_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
-        given = {self._key(key, version): key for key in keys}
-        return {given[made]: value for made, value in (await self._entries.aget_many(list(given))).items()}
+        return await self._entries.arun(self._get_many(keys, version))
 
     def get_or_set(self, key: Any, default: Any, timeout: Any = DEFAULT_TIMEOUT,
                    version: int | None = None) -> Any:
         """One caller of the region evaluates `default`, and the others wait for its value.
 
-        A function may return a `geolru.Loaded`, to say how far its source lags.
+        A function may return a `geolru.Loaded`, to say how far its source lags. A constant is stored
+        by `add`.
         """
         ttl = self._ttl(timeout)
         if ttl <= 0:
@@ -162,10 +169,11 @@ class GeolruCache(BaseCache):  # type: ignore
         return await self._entries.aget_or_set(self._key(key, version), default, self._ttl(timeout))
 
     def has_key(self, key: Any, version: int | None = None) -> bool:
-        return self.get(key, MISSING, version) is not MISSING
+        """Does not wait for a session, because Django asks this only to test a new key."""
+        return bool(self._entries.run(self._entries.get_many([self._key(key, version)])))
 
     async def ahas_key(self, key: Any, version: int | None = None) -> bool:
-        return await self.aget(key, MISSING, version) is not MISSING
+        return bool(await self._entries.arun(self._entries.get_many([self._key(key, version)])))
 
     def set(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> None:
         self.set_many({key: value}, timeout, version)

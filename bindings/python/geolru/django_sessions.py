@@ -5,12 +5,16 @@
 Django's cache engine reads a session and then sets it, so a request that races with a logout brings the
 session back. This engine uses the same keys and values, so a change of engine keeps all sessions.
 
-A session cannot be loaded again, so a miss ends it. This engine therefore fetches from all regions.
+A session cannot be loaded again, so a miss ends it. This engine therefore fetches from all regions. If
+nobody answers within 5 s, it raises geolru.Unreachable, so Django answers 500 and keeps the cookie.
 """
+from typing import Any
+
 from asgiref.sync import sync_to_async  # type: ignore
 from django.contrib.sessions.backends import base, cache  # type: ignore
 from django.core.exceptions import ImproperlyConfigured  # type: ignore
 
+from ._decisions import Steps
 from .django import GeolruCache, session_prefixes
 
 
@@ -21,8 +25,33 @@ class SessionStore(cache.SessionStore):  # type: ignore
         if not isinstance(configured, GeolruCache):
             raise ImproperlyConfigured("geolru.django_sessions needs a SESSION_CACHE_ALIAS whose BACKEND is "
                                        "geolru.django.GeolruCache")
-        self._cache = configured._with_reach("everywhere")
+        self._cache = configured._for_sessions()
+        self._missed_key: str | None = None  # The cookie's key after a miss. Another node may still hold it.
         session_prefixes.add(self.cache_key_prefix)
+
+    def _loaded(self, data: Any) -> Any:
+        if data is not None:
+            return data
+        self._missed_key, self._session_key = self.session_key, None
+        return {}
+
+    def load(self) -> Any:
+        """The inherited method takes any error for a miss."""
+        return self._loaded(self._cache.get(self.cache_key))
+
+    async def aload(self) -> Any:
+        return self._loaded(await self._cache.aget(self.cache_key))
+
+    def _delete(self, session_key: str | None) -> Steps[None]:
+        keys = (self.session_key, self._missed_key) if session_key is None else (session_key,)
+        if made := [self._cache._key(self.cache_key_prefix + key, None) for key in keys if key]:
+            yield from self._cache._entries.end_sessions(made)
+
+    def delete(self, session_key: str | None = None) -> None:
+        self._cache._entries.run(self._delete(session_key))
+
+    async def adelete(self, session_key: str | None = None) -> None:
+        await self._cache._entries.arun(self._delete(session_key))
 
     def save(self, must_create: bool = False) -> None:
         if must_create or self.session_key is None:

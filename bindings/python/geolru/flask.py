@@ -16,6 +16,7 @@ from flask_caching.backends.base import BaseCache  # type: ignore
 
 from . import _backend, _namespaces, _options
 from ._process import logger
+from ._replica import MISSING
 
 Timeout = float | datetime.timedelta | None
 
@@ -57,14 +58,15 @@ class GeolruCache(BaseCache):  # type: ignore
         return float(seconds) or _backend.FOR_EVER
 
     def get(self, key: str) -> Any:
-        return self.get_many(key)[0]
+        found = self._entries.hit(made := self._key(key))
+        return self.get_many(key)[0] if found is None else found.get(made)
 
     def get_many(self, *keys: str) -> list[Any]:
-        found = self._entries.get_many([self._key(key) for key in keys])
+        found = self._entries.run(self._entries.get_many([self._key(key) for key in keys]))
         return [found.get(self._key(key)) for key in keys]
 
     def has(self, key: str) -> bool:
-        return bool(self._entries.get_many([self._key(key)]))
+        return bool(self._entries.run(self._entries.get_many([self._key(key)])))
 
     def set(self, key: str, value: Any, timeout: Timeout = None) -> bool:
         return bool(self.set_many({key: value}, timeout))
@@ -78,7 +80,8 @@ class GeolruCache(BaseCache):  # type: ignore
         return self._entries.run(self._entries.add(self._key(key), value, self._ttl(timeout)))
 
     def inc(self, key: str, delta: int = 1) -> Any:
-        return self._entries.run(self._entries.increment(self._key(key), delta, 0, self._ttl(None)))
+        number = self._entries.run(self._entries.increment(self._key(key), delta, 0, self._ttl(None)))
+        return None if number is MISSING else number
 
     def dec(self, key: str, delta: int = 1) -> Any:
         return self.inc(key, -delta)

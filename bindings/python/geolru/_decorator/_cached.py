@@ -191,7 +191,7 @@ class _Cached:
         make = self._asynchronous if self._is_async else self._blocking
         wrapper: Any = functools.wraps(self._function)(make() if self._choices.copy else self._sharing())
         wrapper.refresh = self._refreshing()
-        for name in ("ainvalidate", "cache_key", "invalidate", "invalidate_all", "set"):
+        for name in ("ainvalidate", "ainvalidate_all", "cache_key", "invalidate", "invalidate_all", "set"):
             setattr(wrapper, name, getattr(self._results, name))
         return wrapper
 

@@ -70,6 +70,9 @@ class Results:
         self._on_replaced(None)
         return _namespaces.erase(self._cache._own(), self._terms.namespace, self._prefixes)
 
+    async def ainvalidate_all(self) -> WriteToken:
+        return await _decisions.in_thread(self.invalidate_all)
+
     def set(self, value: Any, /, *args: Any, **kwargs: Any) -> WriteToken:
         key, call = next(self._calls(args, kwargs))
         replica, options = self._cache._own(), self._options_of(*call[0], **call[1]) or NO_OPTIONS

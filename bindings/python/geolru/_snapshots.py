@@ -1,0 +1,64 @@
+"""The numbered subdirectories of `snapshot_dir`, one for each node of a host."""
+import contextlib
+import errno
+import os
+import stat
+from collections.abc import Callable
+
+from . import _core
+
+_NODES_MAX = 4096
+_FILES = {"snapshot", "snapshot.tmp"}
+
+
+def open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: bytes) -> _core.Node:
+    """Gives the node the unlocked subdirectory with the newest snapshot, or else the first unlocked one."""
+    saved_at = {}
+    with contextlib.suppress(OSError):  # The library reports a directory that cannot be used.
+        for name in filter(bytes.isdigit, os.listdir(parent)):
+            with contextlib.suppress(OSError):
+                saved_at[int(name)] = os.lstat(os.path.join(parent, name, b"snapshot")).st_mtime_ns
+    for number in sorted(range(_NODES_MAX), key=lambda each: -saved_at.get(each, 0)):
+        try:
+            return open_node(os.path.join(parent, b"%d" % number))
+        except OSError as error:
+            if error.errno != errno.EBUSY:
+                raise
+    raise OSError(errno.EBUSY, f"geolru: {_NODES_MAX} running nodes already use this snapshot_dir", parent)
+
+
+def give_to_user(path: str, user: int, group: int) -> None:
+    """Called by root. Creates the directory, and gives the user those parts of it that only caches use.
+
+    The user may control some of the path, so no link is followed, and no file with a second name is given.
+    """
+    def enter(name: str, parent: int | None, flags: int = os.O_DIRECTORY) -> int:
+        if flags == os.O_DIRECTORY:
+            with contextlib.suppress(FileExistsError):
+                os.mkdir(name, 0o700, dir_fd=parent)
+        descriptor = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | flags, dir_fd=parent)
+        opened.callback(os.close, descriptor)
+        return descriptor
+
+    def give(descriptor: int) -> None:
+        status = os.fstat(descriptor)
+        is_own = stat.S_ISDIR(status.st_mode) or stat.S_ISREG(status.st_mode) and status.st_nlink == 1
+        if is_own and status.st_uid == 0 and not status.st_mode & stat.S_ISVTX:
+            os.fchown(descriptor, user, group)
+
+    with contextlib.ExitStack() as opened:
+        directory = enter("/", None)
+        for name in filter(None, os.path.abspath(path).split("/")):
+            parent, directory = directory, enter(name, directory)
+            # A cache creates the directories above its own for its user alone.
+            if os.fstat(parent).st_mode == stat.S_IFDIR | 0o700 and os.listdir(parent) == [name]:
+                os.fchmod(parent, 0o711)
+        names = os.listdir(directory)
+        for number in {"0", *filter(str.isdigit, names)}:
+            with contextlib.suppress(OSError):
+                if (files := set(os.listdir(inner := enter(number, directory)))) <= _FILES:
+                    give(inner)
+                    for name in files:
+                        give(enter(name, inner, os.O_NONBLOCK))
+        if all(map(str.isdigit, names)):
+            give(directory)
