@@ -14,6 +14,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from gunicorn.errors import HaltServer  # type: ignore
+
 from . import _member, _workers
 
 __all__ = ["post_worker_init", "pre_fork", "worker_exit"]
@@ -31,6 +33,8 @@ def _manage_workers(server: Any, manage: Callable[[], object]) -> None:
     """Runs in place of the master's method, which stops the oldest workers as soon as there are too many."""
     if server.geolru_member:
         server.geolru_member.keep_running()
+        if not server.geolru_member.is_changing() and vars(server).pop("geolru_owes_reload", False):
+            server.reload()
     workers = sorted(server.WORKERS.values(), key=lambda worker: int(worker.age), reverse=True)
     if len(workers) <= server.num_workers or not any(map(_is_booting, workers[:server.num_workers])):
         manage()
@@ -42,6 +46,10 @@ def _manage_workers(server: Any, manage: Callable[[], object]) -> None:
 
 def _reload(server: Any, reload: Callable[[], object]) -> None:
     """Runs in place of the master's method, and returns to the main loop while the new workers warm up."""
+    if server.geolru_member and server.geolru_member.is_changing():
+        server.log.info("geolru: this reload waits until the member of the previous one is warm")
+        server.geolru_owes_reload = True
+        return
     server.geolru_is_reloading = True
     try:
         reload()
@@ -59,8 +67,13 @@ def pre_fork(server: Any, worker: Any) -> None:
         server.manage_workers = functools.partial(_manage_workers, server, server.manage_workers)
         server.reload = functools.partial(_reload, server, server.reload)
         server.geolru_member = None
-    if not server.geolru_member and _member.is_wanted():
-        server.geolru_member = _member.MemberProcess(server.log.warning)
+    if server.geolru_member:
+        server.geolru_member.follow_environment()
+    elif _member.is_wanted():
+        server.geolru_member = _member.MemberProcess(server)
+        if worker.age == 1 and (reason := server.geolru_member.wait_for_start()):
+            server.log.error("geolru: the member cannot start: %s", reason)
+            raise HaltServer(reason)
     worker.geolru_member = server.geolru_member
 
 
@@ -77,13 +90,13 @@ def _check_caches(worker: Any) -> None:
 
 def post_worker_init(worker: Any) -> None:
     """Opens the worker's caches, and waits until they are warm."""
-    _check_caches(worker)
-    deadline = time.monotonic() + _workers.WARMING_SECONDS_MAX
-    while worker.alive and not _workers.open_all(0.25):
+    def goes_on() -> bool:
         worker.notify()  # Otherwise the master would kill the worker after its `timeout`.
-        if time.monotonic() >= deadline:
-            worker.log.warning("geolru: %s", _workers.NOT_WARM)
-            break
+        return bool(worker.alive and worker.ppid == os.getppid())
+
+    _check_caches(worker)
+    if not _workers.warm_up(goes_on) and goes_on():
+        worker.log.warning("geolru: %s", _workers.NOT_WARM)
     if hasattr(worker, "geolru_has_booted"):
         worker.geolru_has_booted[0] = 1
 
