@@ -11,17 +11,20 @@ void Doubts::note_awake(Now now) {
   if (gap < timing::near_heartbeat_idle * 3 / 2) return;
   stalled_from_ = now.wall - gap;
   stalled_until_ = now.wall;
-  in_doubt_until_ = now.steady + timing::suspect_after;
+  resumed_at_ = now.steady;
 }
 
 bool Doubts::is_behind(Now now) {
   note_awake(now);
-  return now.steady < in_doubt_until_ && std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
-           const auto& [origin, member] = row;
-           const WallMs known = cluster_.watermarks.of(origin).ms();
-           return origin != store_.self() && member.region == options_.region && !member.left &&
-                  known >= stalled_from_ - timing::suspect_after && known < stalled_until_;
-         });
+  if (now.steady >= resumed_at_ + timing::unreachable_after) return false;
+  return std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
+    const auto& [origin, member] = row;
+    const WallMs known = cluster_.watermarks.of(origin).ms();
+    const bool may_run =
+        now.steady < resumed_at_ + timing::suspect_after || is_heard(now, links_.with(origin));
+    return origin != store_.self() && member.region == options_.region && !member.left && may_run &&
+           known >= stalled_from_ - timing::suspect_after && known < stalled_until_;
+  });
 }
 
 bool Doubts::may_owners_be_silent(Now now) const {

@@ -20,9 +20,8 @@ class Doubts : Component {
 
  private:
   const ClusterState& cluster_;
-  SteadyMs awake_at_ = SteadyMs::max();
+  SteadyMs awake_at_ = SteadyMs::max(), resumed_at_ = SteadyMs::min();
   WallMs stalled_from_{}, stalled_until_{};
-  SteadyMs in_doubt_until_{};
 };
 
 }  // namespace geolru::gossip

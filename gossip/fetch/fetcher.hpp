@@ -75,7 +75,6 @@ class Fetcher : Component {
   [[nodiscard]] std::string_view check() const;
   /// Returns true if this node has no value of the key, and the key may exist whatever its sources answer.
   [[nodiscard]] bool may_lack_news(Now now, crdt::KeyHash hash);
-  void on_wake(Now now) { doubts_.note_awake(now); }
   void on_tick(Now now);
   /// Called at Timer::joining. Resumes or ends the fetches that wait for this node to join.
   void on_joining_tick(Now now);
@@ -89,6 +88,7 @@ class Fetcher : Component {
   /// left to ask. The caller must then have sources() send the requests.
   bool search_region(Now now, crdt::KeyHash hash);
   [[nodiscard]] Sources& sources() { return sources_; }
+  [[nodiscard]] Doubts& doubts() { return doubts_; }
   /// Returns true while this node joins or leaves, and so may have no link to some of its neighbours.
   [[nodiscard]] bool may_lack_links(Now now) const {
     return joining_.is_joining(now) || leases_.is_leaving();

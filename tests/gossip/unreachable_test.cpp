@@ -129,6 +129,16 @@ TEST_CASE("unreachable: a member that has stalled denies no key until it has its
   CHECK(fleet.read(*fleet.follower, "other") == "absent");
 }
 
+TEST_CASE("unreachable: a member that has stalled takes no follower until it has its neighbour's erases") {
+  Asked fleet{2};
+  fleet.wires.set(*fleet.members[1], "session", "v");
+  fleet.wires.run(1s);
+  fleet.wires.stall(*fleet.members[1], *fleet.members[0]);
+  fleet.wires.erase(*fleet.members[1], "session");
+  fleet.wires.steady += 950ms;
+  CHECK(fleet.read(fleet.add_follower(*fleet.members[0]), "session") == "absent");
+}
+
 TEST_CASE("unreachable: a follower that never finds a member says once how to start one") {
   Wires wires;
   Setup setup;
