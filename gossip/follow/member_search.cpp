@@ -53,7 +53,7 @@ void MemberSearch::on_tick(Now now) {
       started_at_.reset();
       outbox_.log(now, Severity::error, Topic::no_member, std::string_view{},
                   "no member has answered since this follower started. Start one with `python -m geolru` or "
-                  "geolru-server, or run gunicorn with `-c python:geolru.gunicorn`, which starts one");
+                  "geolru-server, or run gunicorn with GEOLRU_FOLLOW=true and `-c python:geolru.gunicorn`");
     }
     if (!present_ && rounds_failed_ >= 5)
       outbox_.log(now, Severity::warning, Topic::seed_unreachable, std::string_view{},

@@ -73,6 +73,7 @@ class _Run:
         try:
             self.process.wait(_STOPPING_SECONDS_MAX)
         except subprocess.TimeoutExpired:
+            _process.logger.warning("The member is killed after %d s without stopping", _STOPPING_SECONDS_MAX)
             self.process.kill()
 
 
