@@ -191,6 +191,13 @@ class Users:
             self.rounds += 1
         self.logged_in += cookies
 
+    def read(self):
+        """Never writes, and so is reading when a fault begins."""
+        for cookie in itertools.cycle([self.ask("log_in")["cookie"] for _ in range(20)]):
+            if self.is_over.wait(0.01):
+                return
+            assert not cookie or self.ask("who", cookie)["result"] in ("Ada", "error")
+
     def race(self):
         while not self.is_over.wait(0.01):
             name = f"lock{next(self.numbers)}"
@@ -214,11 +221,12 @@ def test_a_site_keeps_its_users_while_each_member_stalls_dies_and_restarts(stack
     port = stack.enter_context(reserved_port())
     members = {address: start(address) for address in addresses}
     stack.enter_context(Process(
-        [*GUNICORN, "--workers=3", "--threads=3", f"--bind=127.0.0.1:{port}", "session_site:application"],
-        {"GEOLRU_FOLLOW": "true", "GEOLRU_SEEDS": ",".join(addresses)}, forks=True, cwd=HERE))
+        [*GUNICORN, "--workers=3", "--threads=6", f"--bind=127.0.0.1:{port}", "session_site:application"],
+        {"GEOLRU_FOLLOW": "true", "GEOLRU_SEEDS": ",".join(addresses), "GEOLRU_CAPACITY_ENTRIES": "5"},
+        forks=True, cwd=HERE))
     users = Users(Server(port, 3))
     stack.callback(users.is_over.set)
-    running = [in_thread(users.visit), in_thread(users.visit), in_thread(users.race)]
+    running = [in_thread(user) for user in (users.visit, users.visit, users.read, users.read, users.race)]
     for address, stall in zip(addresses, (1.5, 2.5, 4.5)):
         go_on()
         with members[address].frozen():
