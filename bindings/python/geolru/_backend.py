@@ -9,7 +9,7 @@ import weakref
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from . import _core, _decisions, _namespaces, _workers
+from . import _core, _decisions, _namespaces, _unshared
 from ._cache import Cache
 from ._decisions import KEEP, CallTerms, Fetch, R, Steps, Unreachable
 from ._loads import _task_loads, _thread_loads
@@ -34,7 +34,7 @@ def make_cache(settings: Mapping[str, Any]) -> Cache:
     """Both frameworks cache their own response objects, so the codec is pickle unless another is set."""
     options: dict[str, Any] = {"codec": "pickle", "confirm_writes": True, **settings}
     cache = Cache.from_env(**options) if options.pop("from_env", True) else Cache(**options)
-    _workers.warn_if_unshared(cache)
+    _unshared.warn_if_unshared(cache)
     return cache
 
 

@@ -1,12 +1,10 @@
 """What a worker of a server does with all its caches when it starts and when it stops."""
-import gc
 import math
-import os
 import sys
 import time
 from collections.abc import Callable
 
-from . import _base, _markers, _options, _process
+from . import _base, _options, _process
 from ._options import Duration
 from ._replica import Replica
 
@@ -58,23 +56,6 @@ def open_all(timeout: Duration | None = 5) -> bool:
     """
     seconds = _options.timeout_of(timeout) / 1000
     return _open_and_wait(lambda _: seconds, lambda: True)
-
-
-def _has_other_workers() -> bool:
-    """These servers do not tell an application their configuration, so it is found through its class."""
-    for server in ("gunicorn", "uvicorn", "hypercorn"):
-        kind = getattr(sys.modules.get(f"{server}.config"), "Config", None)
-        if kind and any(type(each) is kind and each.workers > 1 for each in gc.get_referrers(kind)):
-            return True
-    return getattr(sys.modules.get("uwsgi"), "numproc", 1) > 1
-
-
-def warn_if_unshared(cache: _base.Base) -> None:
-    """Warns, in one of a server's workers, of a cache that the application expects them to share."""
-    is_local = not cache._options.summary()["replicated"]
-    if is_local and _has_other_workers() and _markers.claim(f"unshared-{os.getpgrp()}"):
-        _process.logger.warning("Each worker of this server has its own cache, so they share no logins, "
-                                "locks or invalidations; set the option listen, seeds or follow")
 
 
 def drain_all() -> None:
