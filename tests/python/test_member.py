@@ -146,12 +146,16 @@ def test_an_upgrade_or_its_rollback_keeps_the_entries_for_the_next_restart(site,
     site.expect_sessions()
 
 
-def test_a_node_takes_the_newest_snapshot(tmp_path):
-    with geolru.Cache(snapshot_dir=tmp_path) as first, geolru.Cache(snapshot_dir=tmp_path) as second:
-        first["key"], second["key"] = "older", "newer"
-    os.utime(tmp_path / "0/snapshot", (0, 0))
-    with geolru.Cache(snapshot_dir=tmp_path) as first, geolru.Cache(snapshot_dir=tmp_path) as second:
-        assert (first["key"], second["key"]) == ("newer", "older")
+def test_only_a_lasting_member_takes_the_newest_snapshot(site):
+    folder = site.folder / "state/cache"
+    for _ in range(2):
+        with geolru.Cache(snapshot_dir=folder) as first, geolru.Cache(snapshot_dir=folder) as second:
+            assert (first.get("key", "older"), second.get("key", "newer")) == ("older", "newer")
+            first["key"], second["key"] = "older", "newer"
+        os.utime(folder / "0/snapshot", (0, 0))
+    site.start()
+    site.ask("/")
+    assert [path.parent.name for path in folder.glob("*/snapshot")] == ["0"]
 
 
 @pytest.mark.parametrize("fault", ["port", "option"])

@@ -79,8 +79,10 @@ def _check_port(address: str) -> None:
 
 
 def _open(has_parent: bool) -> Cache:
+    cache = Cache.from_env(codec="raw")
+    cache._prefers_newest_snapshot = True
     try:
-        return Cache.from_env(codec="raw").__enter__()
+        return cache.__enter__()
     except OSError as error:
         if not has_parent or "snapshot_dir" not in str(error):
             raise

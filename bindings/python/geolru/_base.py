@@ -25,6 +25,8 @@ def as_keys(keys: Iterable[K]) -> tuple[K, ...]:
 
 class Base(_core.Reader):
     _reads_environment = False
+    # Only for a process with one cache. Several find their own snapshots by the order in which they open.
+    _prefers_newest_snapshot = False
 
     def _configure(self, codec: str | _codecs.Codec, loader: Callable[[Any], Any] | None, log: Log | None,
                    options: Mapping[str, Any]) -> None:
@@ -63,7 +65,8 @@ class Base(_core.Reader):
         process = _process.current()
         with process.lock:
             if self._replica is None or self._replica.process is not process:
-                self._replica = Replica(self._options, self._codec, self._log, self._closed_in is process)
+                self._replica = Replica(self._options, self._codec, self._log, self._closed_in is process,
+                                        self._prefers_newest_snapshot)
                 process.close_at_exit(self)
                 for subscription in self._subscriptions:
                     subscription._start(self._replica)

@@ -81,7 +81,8 @@ _FOLLOWER = Role(joins=False, is_ready_alone=False, writes_wait=True, has_own_en
 
 
 class Replica:
-    def __init__(self, options: _core.Options, codec: Codec, log: Log, local: bool) -> None:
+    def __init__(self, options: _core.Options, codec: Codec, log: Log, local: bool,
+                 prefers_newest_snapshot: bool) -> None:
         self.process = _process.current()
         self.codec = codec
         self.mailbox = self.process.calls.mailbox
@@ -100,7 +101,8 @@ class Replica:
         log_mailbox = self.process.log.mailbox if self.has_threads else None
         open_node = functools.partial(options.open, log_mailbox, functools.partial(_log_line, log), local)
         snapshots = b"" if local else summary["snapshot_dir"]
-        self.node = _snapshots.open_in_free_directory(open_node, snapshots) if snapshots else open_node(b"")
+        self.node = (_snapshots.open_in_free_directory(open_node, snapshots, prefers_newest_snapshot)
+                     if snapshots else open_node(b""))
         self.outage = Outage(self.node)
         if self.has_threads:
             self.process.log.start()

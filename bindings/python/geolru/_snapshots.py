@@ -11,11 +11,12 @@ _NODES_MAX = 4096
 _FILES = {"snapshot", "snapshot.tmp"}
 
 
-def open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: bytes) -> _core.Node:
-    """Gives the node the unlocked subdirectory with the newest snapshot, or else the first unlocked one."""
+def open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: bytes,
+                           prefers_newest: bool) -> _core.Node:
+    """Gives the node the first unlocked subdirectory, or the unlocked one with the newest snapshot."""
     saved_at = {}
     with contextlib.suppress(OSError):  # The library reports a directory that cannot be used.
-        for name in filter(bytes.isdigit, os.listdir(parent)):
+        for name in filter(bytes.isdigit, os.listdir(parent) if prefers_newest else ()):
             with contextlib.suppress(OSError):
                 saved_at[int(name)] = os.lstat(os.path.join(parent, name, b"snapshot")).st_mtime_ns
     for number in sorted(range(_NODES_MAX), key=lambda each: -saved_at.get(each, 0)):
