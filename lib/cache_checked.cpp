@@ -19,6 +19,7 @@ Checked Cache::look_up_checked(std::string_view key, std::chrono::milliseconds t
   const Miss miss{
       .key = key, .value = &checked.value, .options = options, .is_unreachable = &checked.is_unreachable};
   if (!hit) fetch_blocking(impl(), {&miss, 1}, timeout);
+  if (!checked.value && impl().has_left()) checked.is_unreachable = true;
   return checked;
 }
 
@@ -37,9 +38,12 @@ void Cache::fetch_many_checked_async(std::span<const std::string_view> keys,
   std::vector<Miss> misses = misses_among(keys, values, options);
   for (Miss& miss : misses) miss.is_unreachable = &results[miss.value - values.data()].is_unreachable;
   // Moving the vectors keeps their elements in place, so the misses stay valid.
-  auto report = [all = std::move(results),
+  auto report = [&cache = impl(), all = std::move(results),
                  then = std::move(done)](std::vector<std::optional<Value>> found) mutable {
-    for (std::size_t i = 0; i < found.size(); ++i) all[i].value = std::move(found[i]);
+    for (std::size_t i = 0; i < found.size(); ++i) {
+      if (!found[i] && cache.has_left()) all[i].is_unreachable = true;
+      all[i].value = std::move(found[i]);
+    }
     deliver(then, std::move(all));
   };
   impl().async.fetch(std::move(misses), std::move(values), std::move(report), timeout);

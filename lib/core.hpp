@@ -63,6 +63,8 @@ class Core {
 
   [[nodiscard]] Role& role() const { return *role_.load(std::memory_order_acquire); }
   [[nodiscard]] bool is_closed() const { return closed_.load(std::memory_order_acquire); }
+  /// Returns true if this node has closed, and so cannot ask the cluster that may still hold a key.
+  [[nodiscard]] bool has_left() const { return replicated && is_closed(); }
   /// Returns true if no other node can take part in a call.
   [[nodiscard]] bool is_local() const { return !replicated || is_closed(); }
   /// Returns false in a cache that never asks other nodes for values, and after close_calls().

@@ -372,6 +372,7 @@ TEST_CASE("follower: a checked fetch tells an absent key from a missing member, 
   fleet.two.fetch_checked_async("t:k", 1h, [&](Checked result) { interrupted.set_value(std::move(result)); });
   fleet.two.close();
   CHECK(interrupted.get_future().get().is_unreachable);
+  CHECK(fleet.two.fetch_checked("t:k", 1h).is_unreachable);
   fleet.options.seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(keeper).port())};
   fleet.member.emplace(fleet.of_member(fleet.address));
   CHECK(found.get_future().get().value == "v");

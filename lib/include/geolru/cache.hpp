@@ -211,7 +211,8 @@ class GEOLRU_API Cache {
   /// Like `fetch`, for callers to whom an absent key means something, such as the end of a session. It asks
   /// again until the key is found or known to be absent, and after `timeout` reports it as unreachable. That
   /// happens if no member answers a follower, if the asking member is joining or overloaded, or if a linked
-  /// node that may hold the key is silent. The call waits for other regions unless its reach is `region`.
+  /// node that may hold the key is silent. A node that has closed reports every miss so, at once. The call
+  /// waits for other regions unless its reach is `region`.
   [[nodiscard]] Checked fetch_checked(std::string_view key, std::chrono::milliseconds timeout,
                                       FetchOptions options = {});
   /// The same without blocking. See `fetch_async`.
