@@ -4,6 +4,7 @@ import contextlib
 import signal
 import sys
 
+import odd_changes
 import old_rows
 import verification
 from rig import Databases, Link
@@ -27,6 +28,8 @@ def main() -> int:
             passed &= old_rows.show(databases, link, rows)
         if arguments.only != "rows":
             passed &= verification.show(databases, nodes, checks)
+        if arguments.only != "verify":
+            passed &= odd_changes.show(databases, link)
     print("Passed." if passed else "FAILED: an old row has outlived its erase, or a verification was wrong.")
     return 0 if passed else 1
 

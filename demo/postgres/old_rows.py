@@ -39,7 +39,7 @@ class Service:
     def knows_other_region(self) -> bool:
         return bool(self._cache.staleness())
 
-    def read(self, items: range) -> dict[str, list[int]]:
+    def read(self, items: range) -> dict[str, list[int | None]]:
         return {way: [cached.read(item) for item in items] for way, cached in self._ways.items()}
 
     def update(self, items: range, is_killed: bool = False) -> str:

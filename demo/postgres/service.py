@@ -11,6 +11,9 @@ SCHEMA = """
     CREATE TABLE heartbeat AS SELECT clock_timestamp() AS at;
 """
 
+TAG = "table:items"
+"""Every cached row has the tag of its table, so that one write can erase them all."""
+
 
 class Database:
     """One connection, on which each statement commits by itself. Thread-safe."""
@@ -47,13 +50,16 @@ class Items:
     def key(self, item: int) -> str:
         return f"{self._prefix}:{item}"
 
-    def read(self, item: int) -> int:
+    def read(self, item: int) -> int | None:
+        """Returns None if there is no such row."""
         def load(_key: str) -> geolru.Loaded:
             # One statement reads one snapshot, so the heartbeat is never newer than the row.
-            version, at = self._source.run("SELECT version, at FROM items, heartbeat WHERE id = %s", item)
+            version, at = self._source.run(
+                "SELECT (SELECT version FROM items WHERE id = %s), at FROM heartbeat", item)
             return geolru.Loaded(version, as_of=at if self._with_as_of else None)
 
-        return int(self._cache.get_or_load(self.key(item), load, refresh="caller"))
+        version: int | None = self._cache.get_or_load(self.key(item), load, tags=TAG, refresh="caller")
+        return version
 
 
 def commit_update(primary: Database, items: range) -> None:
