@@ -43,9 +43,6 @@ inline constexpr Ms stub_age_min{10'000};
 /// Maximum age of a healthy watermark, not counting `max_drift`. If a peer's watermark is older, that peer's
 /// writes may be missing here, not merely in flight.
 inline constexpr Ms watermark_age_healthy{3'000};
-/// Maximum memory that a replicated cache uses beyond its capacity, for writes that other nodes do not have
-/// yet.
-inline constexpr std::size_t reserve_bytes_max = 64 * 1024 * 1024;
 
 // The wire.
 inline constexpr std::size_t frame_header_bytes = 8;

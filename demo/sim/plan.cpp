@@ -6,6 +6,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include <geolru/options.hpp>
+
 #include "crdt/units.hpp"
 #include "demo/sim/checker.hpp"
 #include "demo/sim/meter.hpp"
@@ -120,7 +122,7 @@ class Run {
     spec.seeds = {"all:7400"};
     spec.store.capacity_bytes = plan_.capacity_bytes[i % plan_.capacity_bytes.size()];
     spec.store.capacity_entries = plan_.capacity_entries[i % plan_.capacity_entries.size()];
-    spec.store.reserve_bytes = crdt::limits::reserve_bytes_max;
+    spec.store.reserve_bytes = Options{}.reserve_bytes;
     spec.store.max_ttl = plan_.max_ttl;
     world_.add(std::move(spec));
   }

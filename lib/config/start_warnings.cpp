@@ -12,10 +12,10 @@ constexpr std::uint64_t plausible_capacity_min = std::uint64_t{64} * 1024;
 /// Version 1 of cgroups has no word for "unlimited", and shows a number close to 2^63 instead.
 constexpr std::uint64_t unlimited_from = std::uint64_t{1} << 62;
 
-/// The sizing rule of docs/deployment.md: 1.2 × the capacity + 128 MiB.
-std::uint64_t memory_needed_for(std::uint64_t capacity_bytes) {
+/// The sizing rule of docs/deployment.md: 1.2 × the capacity + the reserve + 64 MiB.
+std::uint64_t memory_needed_for(std::uint64_t capacity_bytes, std::uint64_t reserve_bytes) {
   const std::uint64_t capacity = std::min(capacity_bytes, unlimited_from);
-  return capacity + capacity / 5 + 128 * bytes_per_mib;
+  return capacity + capacity / 5 + std::min(reserve_bytes, unlimited_from) + 64 * bytes_per_mib;
 }
 
 }  // namespace
@@ -42,7 +42,8 @@ std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root) {
 }
 
 std::vector<std::string> start_warnings(std::uint64_t capacity_bytes,
-                                        std::optional<std::uint64_t> memory_limit) {
+                                        std::optional<std::uint64_t> memory_limit,
+                                        std::uint64_t reserve_bytes) {
   std::vector<std::string> lines;
   const std::string capacity = std::to_string(capacity_bytes);
   if (capacity_bytes < plausible_capacity_min) {
@@ -50,14 +51,14 @@ std::vector<std::string> start_warnings(std::uint64_t capacity_bytes,
                     " bytes, so this cache holds almost nothing; if you meant " + capacity +
                     " MiB, write \"" + capacity + "MiB\" in a setting, or " + capacity + " << 20 in code");
   }
-  if (const std::uint64_t needed = memory_needed_for(capacity_bytes);
+  if (const std::uint64_t needed = memory_needed_for(capacity_bytes, reserve_bytes);
       memory_limit && needed > *memory_limit) {
-    lines.push_back(
-        "a cache with a capacity_bytes of " + capacity + " may need " +
-        std::to_string((needed + bytes_per_mib - 1) / bytes_per_mib) +
-        " MiB (1.2 times the capacity, plus 128 MiB), but the memory limit of this process's cgroup is " +
-        std::to_string(*memory_limit / bytes_per_mib) +
-        " MiB, so the kernel may kill the process; lower the capacity or raise the limit");
+    lines.push_back("a cache with a capacity_bytes of " + capacity + " may need " +
+                    std::to_string((needed + bytes_per_mib - 1) / bytes_per_mib) +
+                    " MiB (1.2 times the capacity, plus reserve_bytes and 64 MiB), but the memory limit of "
+                    "this process's cgroup is " +
+                    std::to_string(*memory_limit / bytes_per_mib) +
+                    " MiB, so the kernel may kill the process; lower the capacity or raise the limit");
   }
   return lines;
 }

@@ -15,6 +15,7 @@ namespace geolru {
 
 /// Returns the lines to log as warnings when a cache starts.
 [[nodiscard]] std::vector<std::string> start_warnings(std::uint64_t capacity_bytes,
-                                                      std::optional<std::uint64_t> memory_limit);
+                                                      std::optional<std::uint64_t> memory_limit,
+                                                      std::uint64_t reserve_bytes = 64 << 20);
 
 }  // namespace geolru

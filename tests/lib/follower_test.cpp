@@ -379,6 +379,13 @@ TEST_CASE("follower: a checked fetch tells an absent key from a missing member, 
   CHECK_FALSE(absent.get_future().get().is_unreachable);
 }
 
+TEST_CASE("follower: reserve_bytes limits its list of writes", "[lib][net]") {
+  Followed fleet{{.reserve_bytes = 10 * 152}};
+  fleet.member.reset();
+  for (int i = 0; i < 15; ++i) fleet.one.erase(std::to_string(i));
+  CHECK(fleet.one.stats().follower_writes_lost == 5);
+}
+
 TEST_CASE("follower: why names the writer of a clear, not that of the cleared value", "[lib][net]") {
   Followed fleet;
   Cache writer{{.name = "writer", .seeds = {fleet.address}}};

@@ -87,7 +87,7 @@ struct Stats : Counters {
   bool clock_is_wrong = false;
   /// Linked nodes whose wall times certainly differ from this node's by more than `Options::max_drift`.
   std::size_t clocks_apart = 0;
-  /// Memory beyond `capacity_bytes`, at most 64 MiB, for writes that other nodes do not have yet: stubs that
+  /// Memory beyond `capacity_bytes`, up to `Options::reserve_bytes`, for writes that peers lack: stubs that
   /// a member or region has not acknowledged, and evicted values that are still to be sent. It is 0 in a
   /// healthy cluster, except for a moment after a burst of writes. When it is full, the oldest writes go. It
   /// is part of `resident_bytes`, on top of the bound given there, and not part of `bytes`.
