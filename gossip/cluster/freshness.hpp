@@ -45,12 +45,15 @@ class Freshness : Component {
   /// Maps each address to the member that started there most recently.
   using Holders = std::map<std::string_view, const Member*>;
 
+  void note_silent_regions(Now now);
   [[nodiscard]] Holders address_holders() const;
   [[nodiscard]] bool was_replaced(const Member& member, const Holders& holders) const;
 
   const Watermarks& watermarks_;
   const Membership& membership_;
   std::vector<Member> lost_;  // Expired members of other regions; at most limits::members_max.
+  // The newest watermark of each silent region. It is reported for a day, however short `max_ttl` is.
+  std::map<std::string, WallMs> silent_regions_;
 };
 
 }  // namespace geolru::gossip

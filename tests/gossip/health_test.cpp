@@ -97,6 +97,26 @@ TEST_CASE("health: a wrong clock and a region that is cut off are problems", "[h
   }
 }
 
+TEST_CASE("health: a region stays behind for a cut that outlasts max_ttl, until it is heard again",
+          "[health]") {
+  Wires wires;
+  Setup setup;
+  setup.store.max_ttl = 15s;
+  auto& near = wires.add(in_region("eu", setup));
+  auto& far = wires.add(joining({&near}, in_region("us", setup)));
+  wires.run(10s);
+  wires.cut(near, far);
+  wires.run(20min);
+  CHECK(std::ranges::count(codes_of(wires, near), "region_behind") == 1);
+  CHECK(near.engine->staleness(wires.now(near))["us"].age >= 20min);
+  wires.heal();
+  wires.run(2min);
+  CHECK(codes_of(wires, near).empty());
+  wires.act(far, [](Engine& engine, Now at) { engine.leave(at, 1s); });
+  wires.run(1min);
+  CHECK(near.engine->staleness(wires.now(near)).empty());
+}
+
 TEST_CASE("health: one crashed member is never reported as a region that is behind", "[health]") {
   TwoRegions cluster{3, Ms{GENERATE(1, 40, 150)}};
   cluster.wires.run(Ms{GENERATE(0, 300, 700)});
