@@ -322,20 +322,21 @@ class Siege {
     const Wait wait{
         {hlc(), origin()}, static_cast<Wait::Goal>(input_.next() % 3), {number() & 1, number() & 1}};
     using enum errand::Load::Mode;
-    const std::array<Errand, 14> errands{errand::Decide{},
-                                         errand::Set{},
-                                         errand::Erase{{hash}},
-                                         errand::Read{true, KeyKind{small}},
-                                         errand::Read{false, KeyKind{small}, FetchPurpose{detail}},
-                                         errand::Load{shared},
-                                         errand::Load{alone},
-                                         errand::Load{again},
-                                         errand::Loaded{CallId{small}, LoadResult::Kind{detail}, source},
-                                         wait,
-                                         errand::Attach{},
-                                         errand::Noticed{small},
-                                         errand::Hits{{hash}},
-                                         errand::Leave{}};
+    const std::array<Errand, 14> errands{
+        errand::Decide{},
+        errand::Set{},
+        errand::Erase{{hash}},
+        errand::Read{true, KeyKind{small}},
+        errand::Read{false, KeyKind{small}, FetchPurpose{detail}},
+        errand::Load{shared},
+        errand::Load{alone},
+        errand::Load{again},
+        errand::Loaded{CallId{small}, LoadResult::Kind{detail}, source, small % 2 == 0},
+        wait,
+        errand::Attach{},
+        errand::Noticed{small},
+        errand::Hits{{hash}},
+        errand::Leave{}};
     return FollowerCall{request.id, request.operation, terms, errands.at(choice % 15), hlc(), hash};
   }
 

@@ -4,7 +4,7 @@ groups:
   - name: geolru
     rules:
       - alert: GeolruProblem
-        expr: geolru_problem{code!="catching_up"} == 1
+        expr: geolru_problem{code!~"catching_up|source_behind"} == 1
         for: 1m
         labels:
           severity: warning
@@ -88,6 +88,15 @@ groups:
         annotations:
           summary: "Loaders of {{ $labels.instance }} or its neighbours take longer than load_wait"
           description: Several nodes then load the same key. Speed up the source, or raise load_wait.
+
+      - alert: GeolruSourceBehind
+        expr: geolru_problem{code="source_behind"} == 1
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The loaders of {{ $labels.instance }} read a source that is more than 5 s behind"
+          description: Their values may not be stored, which loads the source further. Check the replica and its heartbeat.
 
       - alert: GeolruLoadsFailing
         expr: rate(geolru_loads_failed_total[5m]) / rate(geolru_loads_total[5m]) > 0.05

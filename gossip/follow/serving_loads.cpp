@@ -94,7 +94,7 @@ void Serving::grant(Now now, std::string_view key, const Claimant& claimant) {
 
 void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   using Action = crdt::Operation::Action;
-  const auto [load_id, result_kind, source] = std::get<errand::Loaded>(call.errand);
+  const auto [load_id, result_kind, source, is_reported] = std::get<errand::Loaded>(call.errand);
   crdt::Operation operation = call.operation;
   operation.entry.is_absent =
       result_kind == LoadResult::Kind::nothing && operation.value.empty() && !operation.entry.is_hash;
@@ -106,7 +106,11 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   if (granted.empty() || granted.mapped().load.hash() != hash)
     return followers_.send(now, follower, {.id = call.id, .outcome = Outcome::unreachable});
   crdt::Load& load = granted.mapped().load;
-  const bool is_behind = source && caller_store_.is_behind(load.begun(), operation.entry.tags, *source);
+  const bool is_stalled =
+      source && is_reported && caller_store_.is_far_behind(load.begun(), operation.entry.stale_for, *source);
+  if (is_stalled) operation.action = Action::keep;
+  const bool is_behind =
+      is_stalled || (source && caller_store_.is_behind(load.begun(), operation.entry.tags, *source));
   const bool is_tag_erased = caller_store_.is_tag_erased_since(load.begun(), operation.entry.tags);
   const crdt::OnBehalf on_behalf;
   std::optional<crdt::Loaded> stored;

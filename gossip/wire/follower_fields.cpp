@@ -77,6 +77,7 @@ struct ErrandFields {
     to.setNumber(static_cast<std::uint64_t>(loaded.load));
     to.setDetail(static_cast<std::uint8_t>(loaded.result));
     if (loaded.source) to.setSourceMs(std::max(loaded.source->time_since_epoch(), Ms{0}).count());
+    to.setIsSourceReported(loaded.is_reported);
     return Kind::loaded;
   }
   Kind operator()(const Wait& wait) {
@@ -111,7 +112,8 @@ Errand read_errand(schema::FollowerCall::Reader from, std::vector<crdt::KeyHash>
   if (kind == Kind::loaded)
     return errand::Loaded{
         CallId{from.getNumber()}, enumerator_up_to(LoadResult::Kind::failed, from.getDetail()),
-        from.getSourceMs() >= 0 ? std::optional{WallMs{Ms{from.getSourceMs()}}} : std::nullopt};
+        from.getSourceMs() >= 0 ? std::optional{WallMs{Ms{from.getSourceMs()}}} : std::nullopt,
+        from.getIsSourceReported()};
   if (kind == Kind::wait)
     return Wait{{Hlc{from.getAwaited()}, Origin{from.getWriter()}},
                 enumerator_up_to(Wait::Goal::applied, from.getGoal()),

@@ -44,6 +44,7 @@ struct Loaded {
   CallId load{};
   LoadResult::Kind result{};
   std::optional<crdt::WallMs> source = std::nullopt;  ///< The loader's source had every commit up to here.
+  bool is_reported = false;  ///< `source` is a loader's `as_of`, and not derived from `source_lag`.
 };
 // The member does not answer the remaining errands.
 struct Attach {};  ///< The follower asks to be served.

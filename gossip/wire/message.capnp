@@ -491,6 +491,7 @@ struct FollowerCall {
   neighbours @16 :UInt16;
   awaited @17 :UInt64;
   writer @18 :UInt64;
+  isSourceReported @19 :Bool;
 }
 
 struct FollowerUpdate {

@@ -21,12 +21,15 @@ class FailureLog {
   /// Logs that a loader's `Loaded::as_of` lies `lead` in the future. With such a wrong time, the cache cannot
   /// detect that the loader's source lags.
   void note_source_ahead(crdt::Ms lead);
+  /// Called when a loader's `Loaded::as_of` shows that its source has stalled. Health then reports that.
+  void note_source_behind() { source_behind_until_ = port_.wall() + interval; }
+  [[nodiscard]] bool is_source_behind() const { return port_.wall() < source_behind_until_.load(); }
   /// Logs nothing from now on.
   void mute() { next_line_at_ = crdt::WallMs::max(); }
 
  private:
   gossip::Port& port_;
-  std::atomic<crdt::WallMs> next_line_at_{};
+  std::atomic<crdt::WallMs> next_line_at_{}, source_behind_until_{};
 };
 
 }  // namespace geolru

@@ -59,7 +59,8 @@ void FollowerLoad::end_permission(const gossip::LoadResult& result) noexcept {
     const bool has_loaded = result.is_answer();
     gossip::CallRequest request{.id = core_.next_id(),
                                 .operation = has_loaded ? to_store_ : crdt::Operation{}};
-    const gossip::errand::Loaded loaded{*std::exchange(grant_, std::nullopt), result.kind, source_};
+    const gossip::errand::Loaded loaded{*std::exchange(grant_, std::nullopt), result.kind, source_,
+                                        is_source_reported_};
     request.operation.key = miss_.key;
     if (result.value) request.operation.value = result.value->value();
     core_.port.delegate(request, loaded);
@@ -75,6 +76,7 @@ gossip::LoadResult FollowerLoad::store_result(const EntryTerms& terms, bool ends
   to_store_.entry.tags = terms.attributes.tags;
   if (ends_value) to_store_.action = Action::erase;
   source_ = source_time();
+  is_source_reported_ = loaded_ && loaded_->as_of;
   if (loaded_ && !grant_) core_.counts.count(&LoadCounters::loads_not_stored);
   return loaded_ ? gossip::LoadResult::of(loaded_->value)
                  : gossip::LoadResult{gossip::LoadResult::Kind::nothing};

@@ -27,6 +27,7 @@ class FollowerLoad final : public KeyLoad {
   std::optional<gossip::CallId> grant_;  // The id of the request, while the call awaits or holds the grant.
   crdt::Operation to_store_;
   std::optional<crdt::WallMs> source_;
+  bool is_source_reported_ = false;
 };
 
 }  // namespace geolru

@@ -82,8 +82,12 @@ std::vector<Member> Cache::members() const {
 
 Health Cache::health() const {
   Health health{.ready = true, .caught_up = true, .warm = true};
-  if (!impl().replicated || impl().is_closed()) return health;
-  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
+  if (impl().replicated && !impl().is_closed())
+    impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
+  if (impl().failure_log.is_source_behind())
+    health.problems.push_back({"source_behind",
+                               "a loader's as_of is more than 5 s old, so its values may not be "
+                               "stored; check the database's replica and its heartbeat"});
   return health;
 }
 

@@ -386,6 +386,26 @@ TEST_CASE("follower: reserve_bytes limits its list of writes", "[lib][net]") {
   CHECK(fleet.one.stats().follower_writes_lost == 5);
 }
 
+TEST_CASE("follower: like a member, it stores nothing from a stalled source once writes are forgotten",
+          "[lib][net]") {
+  Followed fleet{{.capacity_bytes = 256 << 10, .follower_bytes = 256 << 10}};
+  Cache& cache = GENERATE(true, false) ? fleet.one : *fleet.member;
+  const auto is_stored = [&](const std::string& key, std::chrono::seconds lag, bool is_reported = true) {
+    Loaded row{.value = "row", .options = {.source_lag = lag}};
+    if (is_reported) row.as_of = std::chrono::system_clock::now() - lag;
+    CHECK(cache.get_or_load(key, [&] { return row; }) == "row");
+    return cache.get(key).has_value();
+  };
+  CHECK(is_stored("fresh", 1s));
+  CHECK(cache.health().problems.empty());
+  CHECK(is_stored("nothing is forgotten", 600s));
+  CHECK(cache.health().problems.at(0).code == "source_behind");
+  for (int i = 0; fleet.member->stats().stubs_dropped == 0; ++i) fleet.member->erase(std::to_string(i));
+  CHECK_FALSE(is_stored("stalled", 600s));
+  CHECK(cache.stats().loads_behind == 1);
+  CHECK(is_stored("constant", 600s, false));
+}
+
 TEST_CASE("follower: why names the writer of a clear, not that of the cleared value", "[lib][net]") {
   Followed fleet;
   Cache writer{{.name = "writer", .seeds = {fleet.address}}};

@@ -25,6 +25,7 @@ struct Problem {
   ///     writes do not wait for that follower.
   ///   - `writes_lost`: this follower has dropped writes that its region may lack, because it had too many to
   ///     repeat. It is reported until the follower has had a member again for five minutes.
+  ///   - `source_behind`: within the last minute, a loader's `Loaded::as_of` was more than 5 s old.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
