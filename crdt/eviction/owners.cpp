@@ -26,51 +26,80 @@ Owners::Owners(std::vector<Member> members, Origin self, std::size_t copies)
     : members_{std::move(members)}, copies_{std::max<std::size_t>(copies, 1)} {
   std::ranges::sort(members_, {}, &Member::origin);
   for (Member& member : members_) member.weight = std::max<std::uint64_t>(member.weight, 1);
+  has_zones_ = std::ranges::any_of(members_, [](const Member& member) { return member.zone != 0; });
   std::vector<Member> by_weight = members_;
   std::ranges::sort(by_weight, {}, &Member::weight);
   const auto own = std::ranges::find(members_, self, &Member::origin);
   is_member_ = own != members_.end();
   if (!is_member_) return;
   own_salt_ = salt_of(*own);
-  const auto own_weight = static_cast<double>(own->weight);
-  std::uint64_t weight = 0;
   for (const Member& member : by_weight) {
     if (member.origin == self) continue;
-    if (std::exchange(weight, member.weight) != member.weight)
-      others_.push_back({.exponent = static_cast<double>(weight) / own_weight});
-    others_.back().salts.push_back(salt_of(member));
+    Rivals& rivals = member.zone == 0           ? without_zone_
+                     : member.zone == own->zone ? in_own_zone_
+                                                : other_zones_[member.zone];
+    const double exponent = static_cast<double>(member.weight) / static_cast<double>(own->weight);
+    if (rivals.size++ == 0 || rivals.by_weight.back().exponent != exponent)
+      rivals.by_weight.push_back({.exponent = exponent});
+    rivals.by_weight.back().salts.push_back(salt_of(member));
   }
 }
 
-bool Owners::owns(KeyHash hash) const {
-  if (!is_member_) return false;
-  const std::uint64_t own = draw(hash, own_salt_);
+std::size_t Owners::Rivals::count_better(KeyHash hash, std::uint64_t own) const {
   std::size_t better = 0;
-  for (const WeightClass& likes : others_) {
+  for (const WeightClass& likes : by_weight) {
     std::uint64_t limit = own;
     if (likes.exponent != 1) {
       const double as_good = std::pow(unit(own), likes.exponent) * 0x1p64;
       limit = as_good >= 0x1p64 ? ~std::uint64_t{0} : static_cast<std::uint64_t>(as_good);
     }
     for (const std::uint64_t salt : likes.salts) better += draw(hash, salt) > limit ? 1 : 0;
-    if (better >= copies_) return false;
   }
-  return true;
+  return better;
+}
+
+/// Counts the members before `self`. Each zone has one in every earlier turn, unless it has run out of
+/// members, and one in the turn of `self` if that member ranks higher.
+bool Owners::owns(KeyHash hash) const {
+  if (!is_member_) return false;
+  const std::uint64_t own = draw(hash, own_salt_);
+  const std::size_t turn = in_own_zone_.count_better(hash, own);
+  std::size_t before = turn + (turn == 0 ? without_zone_.count_better(hash, own) : without_zone_.size);
+  for (const auto& [zone, rivals] : other_zones_)
+    before += std::min(rivals.size, turn) + (rivals.count_better(hash, own) > turn ? 1 : 0);
+  return before < copies_;
 }
 
 std::vector<Origin> Owners::ranked(KeyHash hash, std::size_t count) const {
-  std::vector<std::pair<double, Origin>> order;
+  std::vector<std::pair<double, const Member*>> order;
   order.reserve(members_.size());
   for (const Member& member : members_) {
     const double cost = -std::log(unit(draw(hash, salt_of(member)))) / static_cast<double>(member.weight);
-    order.emplace_back(cost, member.origin);
+    order.emplace_back(cost, &member);
   }
   count = std::min(count, order.size());
-  std::ranges::partial_sort(order, order.begin() + static_cast<std::ptrdiff_t>(count));
+  std::ranges::partial_sort(order,
+                            has_zones_ ? order.end() : order.begin() + static_cast<std::ptrdiff_t>(count));
+  if (has_zones_) put_owners_first(order);
   std::vector<Origin> ranked;
   ranked.reserve(count);
-  for (std::size_t i = 0; i < count; ++i) ranked.push_back(order[i].second);
+  for (std::size_t i = 0; i < count; ++i) ranked.push_back(order[i].second->origin);
   return ranked;
+}
+
+/// Moves the owners to the front of `order`, which is sorted. The next owner is always the best member among
+/// those whose zones have the fewest owners so far.
+void Owners::put_owners_first(std::span<std::pair<double, const Member*>> order) const {
+  for (auto next = order.begin(); next != order.end() && std::cmp_less(next - order.begin(), copies_);
+       ++next) {
+    const auto owners_in_zone = [&](const auto& candidate) {
+      const std::uint64_t zone = candidate.second->zone;
+      return std::count_if(order.begin(), next,
+                           [&](const auto& owner) { return zone != 0 && owner.second->zone == zone; });
+    };
+    const auto best = std::ranges::min_element(next, order.end(), {}, owners_in_zone);
+    std::rotate(next, best, best + 1);
+  }
 }
 
 }  // namespace geolru::crdt

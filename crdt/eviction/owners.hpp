@@ -4,10 +4,16 @@
 // Uses rendezvous hashing (Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998),
 // weighted by the logarithmic method (Schindelhauer and Schomaker, "Weighted distributed hash tables", 2005).
 // A member that joins or leaves moves only its own share of the keys.
+//
+// Zones take turns: each zone's best member comes first, then each zone's second best, and so on. The first
+// `copies` members in that order are the owners. So the best member of all is an owner with or without zones.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <span>
+#include <utility>
 #include <vector>
 
 #include "crdt/stamp.hpp"
@@ -20,6 +26,7 @@ class Owners {
     Origin origin{};
     std::uint64_t weight = 1;    ///< A member owns keys in proportion to its weight. 0 counts as 1.
     std::uint64_t identity = 0;  ///< Hashed in place of the origin, unless it is 0.
+    std::uint64_t zone = 0;      ///< With 0, the member is a zone of its own.
 
     friend bool operator==(const Member&, const Member&) = default;
   };
@@ -29,8 +36,8 @@ class Owners {
 
   /// Returns whether `self` is an owner of the key. Takes about 2 ns per member.
   [[nodiscard]] bool owns(KeyHash hash) const;
-  /// Returns the first `count` members by rank: the owners, followed by the members that owned the key before
-  /// or would own it next.
+  /// Returns the first `count` members by rank: the owners, followed by the others in their order without
+  /// zones. Those are the members that owned the key before, or would own it next.
   [[nodiscard]] std::vector<Origin> ranked(KeyHash hash, std::size_t count) const;
 
   [[nodiscard]] const std::vector<Member>& members() const { return members_; }
@@ -41,12 +48,23 @@ class Owners {
     double exponent = 1;  // of the own draw: the draw that is as good for a member of this weight
     std::vector<std::uint64_t> salts{};  // of the others, one each
   };
+  /// Some members other than `self`.
+  struct Rivals {
+    std::vector<WeightClass> by_weight{};
+    std::size_t size = 0;
+
+    /// Returns how many of the members rank above `self`, whose draw is `own`.
+    [[nodiscard]] std::size_t count_better(KeyHash hash, std::uint64_t own) const;
+  };
+
+  void put_owners_first(std::span<std::pair<double, const Member*>> order) const;
 
   std::vector<Member> members_;  // by origin
   std::size_t copies_;
   std::uint64_t own_salt_ = 0;
-  bool is_member_ = false;
-  std::vector<WeightClass> others_;  // by weight
+  bool is_member_ = false, has_zones_ = false;
+  Rivals in_own_zone_, without_zone_;
+  std::map<std::uint64_t, Rivals> other_zones_;
 };
 
 }  // namespace geolru::crdt

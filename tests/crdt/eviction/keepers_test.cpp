@@ -37,7 +37,8 @@ TEST_CASE("keepers: members agree on who keeps a key, and as many keep it as the
     for (const std::size_t copies : {1, 2, 3}) {
       INFO(weight << " times the weight, " << copies << " copies");
       std::map<Origin, Owners> views;
-      for (const auto& [origin, its, identity] : all) views.emplace(origin, Owners{all, origin, copies});
+      for (const auto& [origin, its, identity, zone] : all)
+        views.emplace(origin, Owners{all, origin, copies});
       for (std::uint64_t key = 0; key < 4'000; ++key) {
         const auto ranked = views.begin()->second.ranked(hash_of(key), copies);
         REQUIRE(ranked.size() == copies);
@@ -53,7 +54,7 @@ TEST_CASE("keepers: each member keeps its share, in proportion to its weight", "
   for (std::size_t i = 0; i < 5; ++i) all[i].weight = 4;
   std::map<Origin, std::uint64_t> counts;
   for (const Origin origin : first_keepers(all)) ++counts[origin];
-  for (const auto& [origin, weight, identity] : all) {
+  for (const auto& [origin, weight, identity, zone] : all) {
     const double share = static_cast<double>(counts[origin]) / keys;
     REQUIRE(std::abs(share - static_cast<double>(weight) / 25) < 0.008);
   }
@@ -175,6 +176,35 @@ TEST_CASE_METHOD(Sharing, "keepers: who had a value fetched has not read it a se
   REQUIRE_FALSE(store.get_unused("nothing", at(1)));
   arrives(more.front());
   REQUIRE_FALSE(store.ttl(copy, at(1)));
+}
+
+TEST_CASE("keepers: zones take turns, and leave the first keeper and the order of the others alone",
+          "[store]") {
+  const std::string zones = GENERATE("112233", "111223", "111112", "11002", "1111");
+  const std::size_t copies = GENERATE(1, 2, 3, 4);
+  CAPTURE(zones, copies);
+  auto all = members(zones.size());
+  for (std::size_t i = 0; i < all.size(); i += 3) all[i].weight = 2;
+  const Owners plain{all, all.front().origin, copies};
+  std::map<Origin, Owners> views;
+  std::map<Origin, char> zone_of;
+  for (std::size_t i = 0; i < all.size(); ++i) all[i].zone = (zone_of[all[i].origin] = zones[i]) - '0';
+  for (const Owners::Member& member : all) views.emplace(member.origin, Owners{all, member.origin, copies});
+  for (std::uint64_t key = 0; key < 300; ++key) {
+    const std::vector<Origin> by_rank = plain.ranked(hash_of(key), all.size());
+    std::map<Origin, int> turn;
+    std::map<char, int> taken;
+    for (const Origin origin : by_rank) turn[origin] = zone_of[origin] == '0' ? 0 : taken[zone_of[origin]]++;
+    std::vector<Origin> expected = by_rank;
+    std::ranges::stable_sort(expected, {}, [&](Origin origin) { return turn[origin]; });
+    expected.resize(copies);
+    for (const Origin origin : by_rank) {
+      const bool is_owner = std::ranges::count(std::span{expected}.first(copies), origin) != 0;
+      REQUIRE(views.at(origin).owns(hash_of(key)) == is_owner);
+      if (!is_owner) expected.push_back(origin);
+    }
+    REQUIRE(views.begin()->second.ranked(hash_of(key), all.size()) == expected);
+  }
 }
 
 TEST_CASE_METHOD(Sharing, "keepers: a key of which nothing is known is wanted only where keys are shared",
