@@ -278,6 +278,7 @@ void MemberEngine::on_gossip_round(Now now) {
   cluster_.freshness.on_members_lost(now, cluster_.roster.forget_members(now));
   // on_round() also updates this time in the store, but on_round() does not run while the node has no links.
   store_.set_applied_before(cluster_.freshness.applied_before(now));
+  cluster_.ownership.warn_of_large_zone(now);
   sessions_.connector().forget_addresses(now);
   replication_.replica.on_gossip_round(now);
   if (!sessions_.departure().has_begun()) cluster_.roster.renew_self_if_due(now);

@@ -24,6 +24,7 @@ std::vector<MemberView> MemberEngine::members(Now now) const {
     const Link* const link = links_.with(view.origin);
     if (link == nullptr) continue;
     view.linked = true;
+    view.zone = link->peer().zone;
     if (link->clock.is_measured()) view.round_trip = link->clock.round_trip();
     view.congestion = link->session.congestion();
     view.held_back = replication_.sender.held_back(*link).size();

@@ -1,6 +1,7 @@
 #include "gossip/cluster/ownership.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "crdt/mix.hpp"
@@ -25,6 +26,8 @@ void forget_unusable_identities(std::vector<crdt::Owners::Member>& members, bool
   }
 }
 
+std::uint64_t zone_id(const std::string& zone) { return zone.empty() ? 0 : crdt::hash_content(zone); }
+
 }  // namespace
 
 std::uint64_t capacity_of(const crdt::StoreOptions& rules) {
@@ -43,8 +46,16 @@ std::vector<crdt::Owners::Member> Ownership::live_members(Now now, bool with_dra
   std::vector<crdt::Owners::Member> members;
   if (options_.copies == 0) return members;
   members.reserve(links_.established().size() + 1);
+  // An older neighbour assigns the keys without zones, also while it joins or drains.
+  const bool ignores_zones = links_.any_established([&](const Link& link) {
+    return is_live_neighbour(now, link) && link.peer().version < protocol_version_of_zones;
+  });
+  const auto add = [&](Origin origin, std::uint64_t capacity, std::uint64_t identity,
+                       const std::string& zone) {
+    members.push_back({origin, capacity, identity, ignores_zones ? 0 : zone_id(zone)});
+  };
   if (with_draining || !is_draining_)
-    members.push_back({store_.self(), capacity_of(store_.options()), options_.identity});
+    add(store_.self(), capacity_of(store_.options()), options_.identity, options_.zone);
   bool all_know_identities = true;
   for (const auto& [origin, link] : links_.established()) {
     if (!is_live_neighbour(now, *link) || (!members.empty() && members.back().origin == origin)) continue;
@@ -53,8 +64,8 @@ std::vector<crdt::Owners::Member> Ownership::live_members(Now now, bool with_dra
     // is draining (about to leave): it must hand over its keys now, and cannot wait for the neighbour.
     if (!is_draining_ && links_.with(origin)->roles.is_joining()) continue;
     const Member* member = membership_.find(origin);
-    members.push_back(
-        {origin, member != nullptr ? member->capacity : link->peer().capacity, link->peer().identity});
+    const Hello& peer = link->peer();
+    add(origin, member != nullptr ? member->capacity : peer.capacity, peer.identity, peer.zone);
     all_know_identities = all_know_identities && link->speaks_handover();
   }
   forget_unusable_identities(members, all_know_identities);
@@ -81,6 +92,23 @@ void Ownership::update(Now now) {
     link->roles.set_full(link->is_near() && !may_have_space(origin));
 }
 
+/// Waits until the members have settled, because the zones of a region that is starting are always uneven.
+void Ownership::warn_of_large_zone(Now now) {
+  if (options_.zone.empty() || members_.size() < 2 || are_keys_moving(now)) return;
+  if (std::exchange(zones_checked_in_, revision_) == revision_) return;
+  double all = 0, own_zone = 0;
+  for (const crdt::Owners::Member& member : members_) {
+    all += static_cast<double>(member.weight);
+    if (member.zone == zone_id(options_.zone)) own_zone += static_cast<double>(member.weight);
+  }
+  if (own_zone * static_cast<double>(options_.copies) <= all) return;
+  outbox_.log(now, Severity::warning, Topic::large_zone, options_.zone, "zone ", Quoted{options_.zone},
+              " has ", std::lround(100 * own_zone / all),
+              " % of the region's capacity, which is more than one of ", options_.copies,
+              " copies needs. The other zones fill up first, or cannot take all other copies; spread the "
+              "members evenly over the zones");
+}
+
 bool Ownership::has_draining_neighbour() const {
   return links_.any_established([](const Link& link) { return link.roles.is_draining(); });
 }
@@ -99,7 +127,7 @@ std::uint64_t Ownership::fingerprint() const {
   for (const crdt::Owners::Member& member : members_) {
     const std::uint64_t id =
         member.identity != 0 ? member.identity : static_cast<std::uint64_t>(member.origin);
-    sum += crdt::mix(crdt::mix(id) + member.weight);
+    sum += crdt::mix(crdt::mix(id) + member.weight + member.zone);
   }
   return sum;
 }

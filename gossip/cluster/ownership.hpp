@@ -24,6 +24,8 @@ class Ownership : Component {
 
   void update(Now now);
   void update_fullness();
+  /// Called periodically. Logs a warning if this node's zone has more than 1 / `copies` of the capacity.
+  void warn_of_large_zone(Now now);
   /// Removes this node from the owners for good.
   void drain(Now now) {
     is_draining_ = true;
@@ -43,7 +45,7 @@ class Ownership : Component {
     return std::ranges::binary_search(members_, origin, {}, &crdt::Owners::Member::origin);
   }
   /// Returns a hash of members() that is equal on nodes which assign all keys alike. A member that restarts
-  /// with its identity and capacity leaves the hash as it was.
+  /// with its identity, capacity and zone leaves the hash as it was.
   [[nodiscard]] std::uint64_t fingerprint() const;
   /// Returns a counter that rises whenever members() changes.
   [[nodiscard]] std::uint64_t revision() const { return revision_; }
@@ -68,7 +70,7 @@ class Ownership : Component {
 
   const Membership& membership_;
   std::vector<crdt::Owners::Member> members_;
-  std::uint64_t revision_ = 0;
+  std::uint64_t revision_ = 0, zones_checked_in_ = 0;
   SteadyMs changed_at_{};
   std::shared_ptr<const crdt::Owners> owners_;
   std::optional<crdt::Owners> owners_with_draining_;  // Set while a live member drains.

@@ -21,7 +21,10 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
     const bool is_new = membership_.find(member.origin) == nullptr;
     if (!membership_.merge(member, store_.clock().now(now.wall))) continue;
     if (member.left && member.never_wrote) watermarks_.forget(member.origin, member.stamp);
-    if (is_new && !member.left) warn_of_similar_region(now, member);
+    if (is_new && !member.left) {
+      warn_of_similar(now, member, "region", member.region, options_.region);
+      if (member.region == options_.region) warn_of_similar(now, member, "zone", member.zone, options_.zone);
+    }
     has_peer_changed = has_peer_changed || links_.with(member.origin) != nullptr;
     // A loopback address is usable only if the peer that reported it runs on this machine.
     if (!is_loopback(member.address) || is_loopback(link.session.remote())) learn_targets(now, member);
@@ -34,13 +37,14 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
   if (membership_.size() > limits::members_max + limits::members_max / 16) bound_members(now);
 }
 
-/// Region names are compared byte by byte, so a typo in one node's configuration would split a region in two.
-void Roster::warn_of_similar_region(Now now, const Member& member) {
-  if (member.region == options_.region || !text::looks_alike(member.region, options_.region)) return;
-  outbox_.log(now, Severity::warning, Topic::similar_region, member.region, "member ", Quoted{member.name},
-              " is in region ", Quoted{member.region}, " and this node is in ", Quoted{options_.region},
-              ". The names differ only by case or spaces, but count as two regions; if one region is meant, "
-              "spell it the same on every node");
+/// Names are compared byte by byte, so a typo in one node's configuration would split a region or zone in two.
+void Roster::warn_of_similar(Now now, const Member& member, std::string_view place, const std::string& theirs,
+                             const std::string& ours) {
+  if (theirs == ours || !text::looks_alike(theirs, ours)) return;
+  outbox_.log(now, Severity::warning, Topic::similar_region, theirs, "member ", Quoted{member.name},
+              " is in ", place, " ", Quoted{theirs}, " and this node is in ", Quoted{ours},
+              ". The names differ only by case or spaces, but count as two ", place, "s; if one ", place,
+              " is meant, spell it the same on every node");
 }
 
 /// Returns true if `member` is another node's newer record with this node's address and name. Merging it
@@ -191,7 +195,8 @@ void Roster::write_self(Now now, bool left, bool never_wrote) {
                    .capacity = capacity_of(store_.options()),
                    .returns = left && options_.saves_store,
                    .never_wrote = never_wrote,
-                   .serves = options_.serves_followers};
+                   .serves = options_.serves_followers,
+                   .zone = options_.zone};
   if (now.steady >= self_written_at_ + timing::member_rewrite) reclaims_ = 0;
   self_written_at_ = now.steady;
   self_due_at_ = now.steady + timing::member_rewrite;

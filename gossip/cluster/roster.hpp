@@ -49,7 +49,8 @@ class Roster : Component {
   enum class Audience : std::uint8_t { all_peers, neighbours };
 
   [[nodiscard]] bool reclaim_address_from(Now now, const Member& member);
-  void warn_of_similar_region(Now now, const Member& member);
+  void warn_of_similar(Now now, const Member& member, std::string_view place, const std::string& theirs,
+                       const std::string& ours);
   void learn_own_host(Now now);
   void bound_members(Now now);
   void broadcast(std::vector<Member> changed, Audience audience);

@@ -46,6 +46,7 @@ enum class Topic : std::uint8_t {
   own_address,
   members_full,
   similar_region,
+  large_zone,
   own_clock,
   clock_followed,  // The wall time followed a step of the system clock.
   clock_not_followed,

@@ -57,9 +57,13 @@ struct EngineOptions {
   bool follows = false;
   /// The "host:port" of the member that a follower tries first, or empty.
   std::string preferred_member = {};
+  std::string zone = {};  ///< Empty if this node has none.
   /// If set, is called with each stub that this node makes of a follower's repeated set. It lets a simulator
   /// record writes that no message names, and that a small store may forget at once.
   std::function<void(const crdt::Meta&)> on_repeated_stub = {};
+
+  /// Returns true if this node has a zone, and it is the given one.
+  [[nodiscard]] bool is_own_zone(const std::string& other) const { return !zone.empty() && zone == other; }
 };
 
 /// Asks the driver to look up a name, and then to call resolved().
@@ -147,6 +151,7 @@ struct MemberView {
   Ms clock_offset{};                    ///< How far the member's wall time is ahead, or 0 while unknown.
   std::size_t held_back = 0;            ///< Records that wait because the member's clock is too far behind.
   std::string congestion;               ///< The link's TCP congestion control, or empty if unknown.
+  std::string zone;
 };
 
 /// How far this node is behind another region. See geolru::Staleness.

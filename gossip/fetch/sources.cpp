@@ -40,6 +40,7 @@ void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answe
 
 /// Orders the sources as follows. Nodes of another region pass the request on to that region's owners.
 ///   1. A draining owner of the key, the key's owners in this region, and the member next in line to own it.
+///      An owner in this node's zone comes before the other owners.
 ///   2. The node that wrote `version`.
 ///   3. The nearest node of another region, and the nearest node of a much larger region.
 ///   4. A substitute for each node of step 3, in case that node does not answer.
@@ -54,7 +55,13 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
   if (owners) {
     add(ownership_.draining_owner(hash));
     std::size_t enough = order.size() + owners->copies() + 1;
-    for (const Link* owner : ownership_.owners_by_rank(hash)) {
+    std::vector<const Link*> ranked = ownership_.owners_by_rank(hash);
+    const auto last_owner = ranked.begin() + std::min<std::ptrdiff_t>(owners->copies(), std::ssize(ranked));
+    const auto nearest = std::find_if(ranked.begin(), last_owner, [&](const Link* owner) {
+      return owner != nullptr && options_.is_own_zone(owner->peer().zone);
+    });
+    if (nearest != last_owner) std::rotate(ranked.begin(), nearest, nearest + 1);
+    for (const Link* owner : ranked) {
       if (order.size() == enough) break;
       add(owner);
       // An owner whose hand-over is still running may lack the key, so one more member is asked.
@@ -87,8 +94,8 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
   return order;
 }
 
-/// Returns all peers by round trip, except that neighbours come first, led by the writer of the version.
-/// Peers that are late with an answer come last.
+/// Returns all peers by round trip, except that neighbours come first, led by the writer of the version and
+/// then by this node's zone. Peers that are late with an answer come last.
 std::vector<Source> Sources::rank_by_distance(Now now, crdt::Version version) const {
   std::vector<const Link*> by_cost;
   by_cost.reserve(links_.established().size());
@@ -96,7 +103,8 @@ std::vector<Source> Sources::rank_by_distance(Now now, crdt::Version version) co
   const auto cost = [&](const Link* link) {
     const bool is_writer = link->peer().origin == version.origin;
     const bool is_late = link->activity.is_unresponsive(now.steady, hedge_delay(*link));
-    return std::tuple{is_late, !link->is_near(), link->is_near() && !is_writer, link->clock.round_trip(),
+    const bool is_near = link->is_near(), is_in_zone = is_near && options_.is_own_zone(link->peer().zone);
+    return std::tuple{is_late, !is_near, is_near && !is_writer, !is_in_zone, link->clock.round_trip(),
                       link->id};
   };
   std::ranges::sort(by_cost, {}, cost);

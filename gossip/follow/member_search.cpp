@@ -1,6 +1,7 @@
 #include "gossip/follow/member_search.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include "crdt/mix.hpp"
 #include "gossip/core/address.hpp"
@@ -18,15 +19,16 @@ constexpr std::size_t named_failures_max = 8;
 }  // namespace
 
 void MemberSearch::learn(const Members& members) {
-  members_.clear();
+  std::vector<std::tuple<bool, std::uint64_t, std::string>> ranked;
   for (const Member& member : members.members) {
-    if (member.serves && member.region == options_.region && !member.address.empty())
-      members_.push_back(member.address);
+    if (!member.serves || member.region != options_.region || member.address.empty()) continue;
+    const std::uint64_t draw = crdt::hash_content(member.address) ^ static_cast<std::uint64_t>(store_.self());
+    ranked.emplace_back(!options_.is_own_zone(member.zone), crdt::mix(draw), member.address);
   }
+  std::ranges::sort(ranked);
+  members_.clear();
+  for (auto& [is_in_other_zone, draw, address] : ranked) members_.push_back(std::move(address));
   has_known_member_ = has_known_member_ || !members_.empty();
-  std::ranges::sort(members_, {}, [&](const std::string& address) {
-    return crdt::mix(crdt::hash_content(address) ^ static_cast<std::uint64_t>(store_.self()));
-  });
 }
 
 /// Returns the addresses that this round has not tried yet, best first. If the follower has a member, returns

@@ -48,7 +48,8 @@ void Sessions::send_hello(Now now, Link& link) {
                            .capacity = capacity_of(store_.options()),
                            .identity = options_.identity,
                            .compresses = options_.compresses,
-                           .serves = options_.serves_followers});
+                           .serves = options_.serves_followers,
+                           .zone = options_.zone});
 }
 
 std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
@@ -169,7 +170,8 @@ void Sessions::learn_from_hello(Now now, Link& link) {
                       .name = hello.name,
                       .address = hello.address.starts_with(':') ? Address{} : hello.address,
                       .capacity = hello.capacity,
-                      .serves = hello.serves};
+                      .serves = hello.serves,
+                      .zone = hello.zone};
   cluster_.roster.on_members(now, link, {.members = {member}, .are_news = true});
 }
 

@@ -81,6 +81,7 @@ Hello decode_one(schema::Hello::Reader from) {
   to.compresses = from.getCompresses();
   to.follows = from.getFollows();
   to.serves = from.getServes();
+  to.zone = name(from.getZone());
   return to;
 }
 
@@ -106,7 +107,8 @@ Members decode_one(schema::Members::Reader from, Reading& reading) {
                           .capacity = member.getCapacity(),
                           .returns = member.getReturns(),
                           .never_wrote = member.getNeverWrote(),
-                          .serves = member.getServes()});
+                          .serves = member.getServes(),
+                          .zone = name(member.getZone())});
   }
   return to;
 }

@@ -180,7 +180,7 @@ void fill_range(const crdt::AuditRange& from, schema::AuditRange::Builder to) {
 
 Frame encode_one(const Hello& hello) {
   const std::size_t size = text_words(hello.cluster) + text_words(hello.region) + text_words(hello.name) +
-                           text_words(hello.address) + text_words(hello.seen_as);
+                           text_words(hello.address) + text_words(hello.seen_as) + text_words(hello.zone);
   return build_packed(&Root::initHello, size, [&](auto to) {
     to.setVersion(hello.version);
     to.setCluster(text(hello.cluster));
@@ -202,6 +202,7 @@ Frame encode_one(const Hello& hello) {
     to.setCompresses(hello.compresses);
     to.setFollows(hello.follows);
     to.setServes(hello.serves);
+    if (!hello.zone.empty()) to.setZone(text(hello.zone));
   });
 }
 
@@ -217,7 +218,7 @@ Frame encode_one(const Members& members) {
   std::size_t size = 1;  // A list of structs starts with a tag word.
   for (const Member& member : members.members) {
     size += capnp::sizeInWords<schema::Member>() + text_words(member.region) + text_words(member.name) +
-            text_words(member.address);
+            text_words(member.address) + text_words(member.zone);
   }
   return build_packed(&Root::initMembers, size, [&](auto to_all) {
     to_all.setAreNews(members.are_news);
@@ -237,6 +238,7 @@ Frame encode_one(const Members& members) {
       to.setRegion(text(from.region));
       to.setName(text(from.name));
       to.setAddress(text(from.address));
+      if (!from.zone.empty()) to.setZone(text(from.zone));
     }
   });
 }

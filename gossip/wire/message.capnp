@@ -69,6 +69,7 @@ struct Hello {
   compresses @17 :Bool; # Since protocol 7. If both sides of a link between regions say so, zstd follows the hellos.
   follows @18 :Bool;    # Since protocol 8. The sender is a follower.
   serves @19 :Bool;     # Since protocol 8. The sender takes followers.
+  zone @20 :Text;       # Since protocol 9. Empty if the sender has none.
 }
 
 struct Goodbye {
@@ -91,6 +92,7 @@ struct Member {
   returns @9 :Bool;    # With `left`: the member saves a snapshot, from which it may return (protocol 6).
   neverWrote @10 :Bool;  # With `left`: this is the member's goodbye, and no write has its origin (protocol 8).
   serves @11 :Bool;      # The member takes followers (protocol 8).
+  zone @12 :Text;        # Empty if the member has none (protocol 9).
 }
 
 struct Members {

@@ -71,6 +71,8 @@ inline constexpr std::uint32_t protocol_version_of_repetitions = 9;
 inline constexpr std::uint32_t protocol_version_of_awaited_values = 9;
 /// The first protocol version in which the timeout of a follower's read is FetchRequest::patience.
 inline constexpr std::uint32_t protocol_version_of_patient_reads = 9;
+/// The first protocol version that puts a key's owners into different zones.
+inline constexpr std::uint32_t protocol_version_of_zones = 9;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -97,8 +99,9 @@ struct Hello {
   std::uint64_t identity = 0;  ///< Determines the sender's share of the keys. 0 means that its origin does.
   /// If both hellos say so and name different regions, all bytes after the hellos are compressed.
   bool compresses = false;
-  bool follows = false;  ///< The sender is a follower: it caches only the keys that it reads.
-  bool serves = false;   ///< The sender is a member that accepts followers.
+  bool follows = false;   ///< The sender is a follower: it caches only the keys that it reads.
+  bool serves = false;    ///< The sender is a member that accepts followers.
+  std::string zone = {};  ///< Empty if the sender has none.
 };
 
 /// The last message of a link. Gives the reason for closing, which both sides log.
@@ -123,7 +126,8 @@ struct Member {
   bool returns = false;        ///< With `left`: the member saves a snapshot, from which it may return.
   /// The member left the cluster without ever having written. If this is set, so is `left`.
   bool never_wrote = false;
-  bool serves = false;  ///< The member accepts followers.
+  bool serves = false;    ///< The member accepts followers.
+  std::string zone = {};  ///< Empty if the member has none, or if an older node has relayed the record.
 
   friend bool operator==(const Member&, const Member&) = default;
 };
