@@ -41,8 +41,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
             setup.store.max_drift, elapsed_by(options.clock)},
       loop{with_callbacks(std::move(setup.loop)), store, clock} {
   if (options.log) {
-    for (std::string& line :
-         start_warnings(store.options().capacity_bytes, cgroup_memory_limit(), options.reserve_bytes))
+    for (std::string& line : start_warnings(options, store.options().capacity_bytes, cgroup_memory_limit()))
       loop.log({gossip::Severity::warning, std::move(line)});
   }
   log_snapshot_lines();

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "crdt/text.hpp"
+
 namespace geolru {
 
 static_assert(static_cast<int>(Reach::automatic) == static_cast<int>(gossip::Reach::automatic) &&
@@ -20,6 +22,7 @@ Core::Core(const Options& options, const crdt::StoreOptions& store_options, crdt
       port{its_port},
       policy{options, store, seed},
       region{options.region},
+      zone{text::trim(options.zone)},
       replicated{store_options.replicated},
       confirms_writes{replicated && options.confirm_writes},
       serves_followers{options.serve_followers},

@@ -108,7 +108,7 @@ class Core {
   const EntryPolicy policy;
   const HeldValues held{store, port};
   const HomeProcess home;
-  const std::string region;
+  const std::string region, zone;
   const bool replicated, confirms_writes, serves_followers;
   /// The defaults of atomic calls. Their `reach` is that of fetches too.
   const gossip::CallTerms defaults;

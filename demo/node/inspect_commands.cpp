@@ -58,6 +58,7 @@ Json members(Node& node, const Arguments&) {
   for (const Member& member : node.cache.members()) {
     rows.push_back({{"name", member.name},
                     {"region", member.region},
+                    {"zone", member.zone},
                     {"address", member.address},
                     {"self", member.self},
                     {"alive", member.alive},

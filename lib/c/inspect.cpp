@@ -84,7 +84,8 @@ geolru_member describe(const Member& member, MembersReport& report) {
           .self = member.self,
           .alive = member.alive,
           .linked = member.linked,
-          .lag_known = member.lag_known};
+          .lag_known = member.lag_known,
+          .zone = report.keep(member.zone)};
 }
 
 geolru_why describe(const Why& why, WhyReport& report) {

@@ -41,9 +41,8 @@ std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root) {
   return lowest < unlimited_from ? std::optional{lowest} : std::nullopt;
 }
 
-std::vector<std::string> start_warnings(std::uint64_t capacity_bytes,
-                                        std::optional<std::uint64_t> memory_limit,
-                                        std::uint64_t reserve_bytes) {
+std::vector<std::string> start_warnings(const Options& options, std::uint64_t capacity_bytes,
+                                        std::optional<std::uint64_t> memory_limit) {
   std::vector<std::string> lines;
   const std::string capacity = std::to_string(capacity_bytes);
   if (capacity_bytes < plausible_capacity_min) {
@@ -51,7 +50,7 @@ std::vector<std::string> start_warnings(std::uint64_t capacity_bytes,
                     " bytes, so this cache holds almost nothing; if you meant " + capacity +
                     " MiB, write \"" + capacity + "MiB\" in a setting, or " + capacity + " << 20 in code");
   }
-  if (const std::uint64_t needed = memory_needed_for(capacity_bytes, reserve_bytes);
+  if (const std::uint64_t needed = memory_needed_for(capacity_bytes, options.reserve_bytes);
       memory_limit && needed > *memory_limit) {
     lines.push_back("a cache with a capacity_bytes of " + capacity + " may need " +
                     std::to_string((needed + bytes_per_mib - 1) / bytes_per_mib) +
@@ -59,6 +58,11 @@ std::vector<std::string> start_warnings(std::uint64_t capacity_bytes,
                     "this process's cgroup is " +
                     std::to_string(*memory_limit / bytes_per_mib) +
                     " MiB, so the kernel may kill the process; lower the capacity or raise the limit");
+  }
+  if (!options.zone.empty() && options.copies == 1 && !options.follow) {
+    lines.emplace_back(
+        "zone is set, but copies is 1, so a full region loses the keys of a zone that fails; "
+        "set copies to 2 on all members");
   }
   return lines;
 }

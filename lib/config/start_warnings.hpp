@@ -7,15 +7,16 @@
 #include <string>
 #include <vector>
 
+#include <geolru/options.hpp>
+
 namespace geolru {
 
 /// Returns the lowest memory limit of this process's cgroup and its ancestors, in bytes, for cgroups of version
 /// 1 or 2. Returns nullopt if none can be read. `root` holds `proc` and `sys`.
 [[nodiscard]] std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root = "");
 
-/// Returns the lines to log as warnings when a cache starts.
-[[nodiscard]] std::vector<std::string> start_warnings(std::uint64_t capacity_bytes,
-                                                      std::optional<std::uint64_t> memory_limit,
-                                                      std::uint64_t reserve_bytes = 64 << 20);
+/// Returns the lines to log as warnings when a cache starts. A follower's `capacity_bytes` is that of its store.
+[[nodiscard]] std::vector<std::string> start_warnings(const Options& options, std::uint64_t capacity_bytes,
+                                                      std::optional<std::uint64_t> memory_limit);
 
 }  // namespace geolru

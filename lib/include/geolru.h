@@ -541,6 +541,7 @@ typedef struct geolru_member {
   bool alive;
   bool linked;
   bool lag_known;
+  const char* zone;
 } geolru_member;
 
 typedef struct geolru_members {

@@ -33,7 +33,8 @@ Member to_member(gossip::MemberView&& view) {
           .origin = to_hexadecimal(view.origin),
           .since = std::chrono::system_clock::time_point{view.since.time_since_epoch()},
           .state = state,
-          .lag_known = view.lag.has_value()};
+          .lag_known = view.lag.has_value(),
+          .zone = std::move(view.zone)};
 }
 
 void add(Stats& stats, const crdt::StoreStats& store, crdt::WallMs now) {
@@ -70,7 +71,8 @@ std::vector<Staleness> Cache::staleness() const {
 
 std::vector<Member> Cache::members() const {
   if (impl().is_closed()) {
-    return {{.name = impl().name, .region = impl().region, .self = true, .lag_known = true}};
+    return {
+        {.name = impl().name, .region = impl().region, .self = true, .lag_known = true, .zone = impl().zone}};
   }
   std::vector<gossip::MemberView> views;
   impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { views = engine.members(now); });

@@ -48,19 +48,26 @@ TEST_CASE("start: the memory limit is the lowest of the cgroup and its ancestors
 
 TEST_CASE("start: a capacity whose sizing rule exceeds the memory limit is a warning", "[lib]") {
   constexpr std::uint64_t mib = std::uint64_t{1} << 20;
-  CHECK(start_warnings(100 * mib, 248 * mib).empty());
-  CHECK(start_warnings(100 * mib, std::nullopt).empty());
-  CHECK_THAT(start_warnings(100 * mib, 247 * mib).at(0),
+  CHECK(start_warnings({}, 100 * mib, 248 * mib).empty());
+  CHECK(start_warnings({}, 100 * mib, std::nullopt).empty());
+  CHECK_THAT(start_warnings({}, 100 * mib, 247 * mib).at(0),
              ContainsSubstring("may need 248 MiB") && ContainsSubstring("cgroup is 247 MiB"));
-  CHECK(start_warnings(~std::uint64_t{0}, 1024 * mib).size() == 1);
+  CHECK(start_warnings({}, ~std::uint64_t{0}, 1024 * mib).size() == 1);
 }
 
 TEST_CASE("start: a capacity that lacks its unit is logged", "[lib]") {
-  CHECK(start_warnings(std::uint64_t{64} * 1024, std::nullopt).empty());
+  CHECK(start_warnings({}, std::uint64_t{64} * 1024, std::nullopt).empty());
   std::atomic<bool> has_warned = false;
   const Cache cache{{.capacity_bytes = 512, .log = [&](LogLevel level, std::string_view line) {
                        if (level == LogLevel::warning && line.find("\"512MiB\"") != std::string_view::npos)
                          has_warned = true;
                      }}};
   CHECK(test::eventually([&] { return has_warned.load(); }));
+}
+
+TEST_CASE("start: a member with a zone and one copy is warned", "[lib]") {
+  CHECK_THAT(start_warnings({.zone = "a"}, 1 << 20, std::nullopt).at(0),
+             ContainsSubstring("set copies to 2"));
+  CHECK(start_warnings({.copies = 2, .zone = "a"}, 1 << 20, std::nullopt).empty());
+  CHECK(start_warnings({.follow = true, .zone = "a"}, 1 << 20, std::nullopt).empty());
 }

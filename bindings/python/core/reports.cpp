@@ -16,6 +16,7 @@ Ref member_fields(const Member& member) {
   return Fields{}
       .add("name", member.name)
       .add("region", member.region)
+      .add("zone", member.zone)
       .add("address", member.address)
       .add("self", member.self)
       .add("alive", member.alive)

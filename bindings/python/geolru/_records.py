@@ -43,6 +43,7 @@ class Member(Record):
 
     name: str
     region: str
+    zone: str
     address: str
     self: bool
     alive: bool

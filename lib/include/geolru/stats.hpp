@@ -43,6 +43,7 @@ struct Member {
   MemberState state = MemberState::alive;
   /// `lag` is a measurement. False until this node has caught up with the member once.
   bool lag_known = false;
+  std::string zone = {};  ///< `Options::zone` of that node.
 };
 
 /// How far behind another region this node may be.
