@@ -40,6 +40,11 @@ class Freshness : Component {
   /// Called periodically with the members that timed out without announcing that they left. They may still be
   /// writing behind a partition, so staleness() counts them until they are replaced or their writes expire.
   void on_members_lost(Now now, std::vector<Member> lost);
+  [[nodiscard]] const AbsentRegions& silent_regions() const { return silent_regions_; }
+  /// Called when a peer is cut off from a region that this node may never have heard of.
+  void on_region_absent(const std::string& region, WallMs since) {
+    if (silent_regions_.size() < limits::members_max) silent_regions_.emplace(region, since);
+  }
 
  private:
   /// Maps each address to the member that started there most recently.
@@ -53,7 +58,7 @@ class Freshness : Component {
   const Membership& membership_;
   std::vector<Member> lost_;  // Expired members of other regions; at most limits::members_max.
   // The newest watermark of each silent region. It is reported for a day, however short `max_ttl` is.
-  std::map<std::string, WallMs> silent_regions_;
+  AbsentRegions silent_regions_;
 };
 
 }  // namespace geolru::gossip

@@ -24,6 +24,7 @@ Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests
       watermarks_{cluster.watermarks},
       membership_{cluster.membership},
       dialer_{cluster.dialer},
+      freshness_{cluster.freshness},
       digests_{digests},
       sender_{sender},
       started_at_{now.steady},
@@ -55,6 +56,7 @@ void Backlog::note_strangers(Now now) {
   const bool has_list = links_.any_established(
       [&](const Link& link) { return membership_.find(link.peer().origin) != nullptr; });
   const Dialer::Seeds seeds = dialer_.seeds(addresses);
+  if (!has_linked_ && seeds == Dialer::Seeds::silent) search_->began = now.steady;
   const bool may_hide_nodes =
       seeds == Dialer::Seeds::silent || (seeds == Dialer::Seeds::shared && cluster_age < forming_time);
   if ((has_list && !may_hide_nodes) || now.steady - search_->began >= timing::member_lifetime)
@@ -100,6 +102,22 @@ void Backlog::note_links() {
     const bool is_first = !std::exchange(awaited->is_linked, true);
     if (!acknowledged.is_zero() && (is_first || acknowledged > awaited->acknowledged))
       awaited->acknowledged = acknowledged;
+  }
+}
+
+/// A region that has merely not been dialled yet is not named, since peers would report it as behind.
+void Backlog::exchange_absent_regions() {
+  AbsentRegions own = freshness_.silent_regions();
+  for (const auto& [name, region] : regions_) {
+    if (region.is_linked || (region.is_member && !own.contains(name))) continue;
+    WallMs& acknowledged = own.try_emplace(name, WallMs::max()).first->second;
+    acknowledged = std::min(acknowledged, region.acknowledged.ms());
+  }
+  while (own.size() > absent_regions_max) own.erase(own.begin());
+  for (const auto& [name, acknowledged] : digests_.exchange_absent(std::move(own))) {
+    if (name == options_.region || regions_.contains(name)) continue;
+    regions_[name].acknowledged = Hlc::at(acknowledged);
+    freshness_.on_region_absent(name, acknowledged);
   }
 }
 
@@ -186,6 +204,7 @@ void Backlog::update_acknowledged(Now now) {
   note_strangers(now);
   note_members();
   note_links();
+  exchange_absent_regions();
   forget_ended(now);
   const std::optional<Hlc> by_absent = acknowledged_by_absent();
   const crdt::StubPressure pressure = store_.stub_pressure();

@@ -6,9 +6,10 @@
 //   - every neighbour without a link, until it leaves or a newer process has its address. Once its membership
 //     record has expired, it counts only while this node is not linked with most of the region. So a crash
 //     does not tie up the reserve for long, and a returning minority does not empty the majority;
-//   - every other region without a link, until all its members have left or its values have expired;
+//   - every other region without a link, until all its members have left or its values have expired. Digests
+//     name such regions, so that nodes which start during the cut wait for them too;
 //   - the nodes behind the seeds, until a peer has sent its members and each seed has answered or is a member,
-//     and at most for a membership record's lifetime.
+//     and at most for a membership record's lifetime, unless this node has never reached anybody.
 #pragma once
 
 #include <map>
@@ -53,6 +54,7 @@ class Backlog : Component {
   void note_strangers(Now now);
   void note_members();
   void note_links();
+  void exchange_absent_regions();
   void forget_ended(Now now);
   [[nodiscard]] std::optional<Hlc> acknowledged_by_absent() const;
   [[nodiscard]] Stamps acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed);
@@ -60,6 +62,7 @@ class Backlog : Component {
   const Watermarks& watermarks_;
   const Membership& membership_;
   const Dialer& dialer_;
+  Freshness& freshness_;
   Digests& digests_;
   const Sender& sender_;
 

@@ -47,6 +47,7 @@ void Digests::complete(Now now, Link& link, Digest& digest) {
     }
   }
   digest.gc_horizons = replica_.take_unsent_gc_horizons(link);
+  digest.absent = own_absent_;
   if (digest.begins != 0) digest.testimony = restoration_.testify(now, link);
   state.has_sent = true;
   if (state.has_heard) state.hello_origins.reset();
@@ -78,6 +79,8 @@ bool Digests::on_digest(Link& link, const Digest& digest) {
   if (digest.begins != 0 && link.streams.in() != Link::In::requested) state.was_pushed_to = true;
   if (state.has_sent) state.hello_origins.reset();
   link.progress.on_digest(digest);
+  if (heard_absent_.size() < absent_regions_max)
+    heard_absent_.insert(digest.absent.begin(), digest.absent.end());
   restoration_.on_digest(link, digest.testimony);
   return true;
 }

@@ -46,6 +46,12 @@ class Digests : Component {
     return !has_heard(link) || restoration_.is_unconfirmed(link);
   }
 
+  /// Sets the regions that digests name as absent. Returns those that peers have named since the last call.
+  [[nodiscard]] AbsentRegions exchange_absent(AbsentRegions own) {
+    own_absent_ = std::move(own);
+    return std::exchange(heard_absent_, {});
+  }
+
  private:
   /// What the peer has been sent, so that the next digest holds only the changes.
   struct DigestState {
@@ -62,6 +68,7 @@ class Digests : Component {
   const ClockWatch& clock_watch_;
   Restoration& restoration_;
   PerLink<DigestState> states_{links_};
+  AbsentRegions own_absent_, heard_absent_;
 };
 
 }  // namespace geolru::gossip

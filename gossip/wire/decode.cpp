@@ -128,6 +128,13 @@ Testimony testimony(schema::Testimony::Reader from) {
           .included = origins(from.getIncluded())};
 }
 
+AbsentRegions absent_regions(capnp::List<schema::AbsentRegion>::Reader from) {
+  require(from.size() <= absent_regions_max, "too many regions");
+  AbsentRegions to;
+  for (const auto region : from) to.emplace(name(region.getName()), wall(region.getAcknowledgedMs()));
+  return to;
+}
+
 Digest decode_one(schema::Digest::Reader from) {
   require(from.getRequest() <= schema::Request::REPORT, "an unknown wish");
   require(from.getRole() <= schema::Role::INGRESS, "an unknown role");
@@ -145,7 +152,8 @@ Digest decode_one(schema::Digest::Reader from) {
           .resumes = from.getResumes(),
           .resume_token = resume_token(from.getResumeToken()),
           .requests = from.getRequests(),
-          .testimony = testimony(from.getTestimony())};
+          .testimony = testimony(from.getTestimony()),
+          .absent = absent_regions(from.getAbsent())};
 }
 
 Heartbeat decode_one(schema::Heartbeat::Reader from) {

@@ -257,9 +257,11 @@ Frame encode_one(const Digest& digest) {
   const auto known = pack(digest.known);
   const auto watermarks = pack(digest.watermarks);
   const auto gc_horizons = pack(digest.gc_horizons);
-  const std::size_t size = words(known.size()) + words(watermarks.size()) + words(gc_horizons.size()) +
-                           words(digest.resume_token.size()) + capnp::sizeInWords<schema::Testimony>() +
-                           digest.testimony.awaited.size() + digest.testimony.included.size();
+  std::size_t size = words(known.size()) + words(watermarks.size()) + words(gc_horizons.size()) +
+                     words(digest.resume_token.size()) + capnp::sizeInWords<schema::Testimony>() +
+                     digest.testimony.awaited.size() + digest.testimony.included.size();
+  for (const auto& [region, acknowledged] : digest.absent)
+    size += 1 + capnp::sizeInWords<schema::AbsentRegion>() + text_words(region);
   return build_packed(&Root::initDigest, size, [&](auto to) {
     to.setRequest(static_cast<schema::Request>(digest.request));
     to.setRole(static_cast<schema::Role>(digest.role));
@@ -274,6 +276,12 @@ Frame encode_one(const Digest& digest) {
     to.setRequests(digest.requests);
     if (!digest.resume_token.empty()) to.setResumeToken(data(digest.resume_token));
     if (digest.testimony != Testimony{}) fill_testimony(to.initTestimony(), digest.testimony);
+    if (digest.absent.empty()) return;
+    auto row = to.initAbsent(static_cast<unsigned>(digest.absent.size()));
+    for (unsigned i = 0; const auto& [region, acknowledged] : digest.absent) {
+      row[i].setName(text(region));
+      row[i++].setAcknowledgedMs(wall_ms(acknowledged));
+    }
   });
 }
 

@@ -155,6 +155,14 @@ struct Digest {
   resumeToken @10 :Data;  # The receiver's token from the last fully merged Records, to resume the catch-up.
   requests @11 :UInt32;  # With `stopped` or `begins`: the number of catchUp and resync requests received.
   testimony @12 :Testimony;  # Protocol 6. Omitted if all its fields are zero.
+  absent @13 :List(AbsentRegion);  # Protocol 9. At most 64.
+}
+
+struct AbsentRegion {
+  # A region that the sender of a digest is cut off from.
+
+  name @0 :Text;
+  acknowledgedMs @1 :UInt64;  # The region has all writes up to this time; below 2^48.
 }
 
 struct Records {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <variant>
 #include <vector>
@@ -170,6 +171,10 @@ struct Testimony {
   friend bool operator==(const Testimony&, const Testimony&) = default;
 };
 
+/// The regions that a node is cut off from, each with the time up to which that region has all writes.
+using AbsentRegions = std::map<std::string, WallMs>;
+inline constexpr std::size_t absent_regions_max = 64;
+
 /// Tells a peer, for each writer, up to which stamp the sender has all writes (the watermark) and up to which
 /// stamp it has forgotten some (the GC horizon). After a link's first digest, only changes are sent.
 struct Digest {
@@ -188,6 +193,7 @@ struct Digest {
   ResumeToken resume_token;  ///< In a catch-up request: where the receiver should resume its scan.
   std::uint32_t requests = 0;  ///< With `stopped` or `begins`: number of catch-up requests read so far.
   Testimony testimony = {};
+  AbsentRegions absent = {};  ///< A node that starts during a long cut learns of these regions only here.
 };
 
 /// Writes of one stream, which the receiver merges in order.
