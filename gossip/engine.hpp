@@ -155,6 +155,8 @@ class Engine {
   /// clock. Returns nullopt if this node is not a follower, or if no member has sent its time yet.
   [[nodiscard]] virtual std::optional<Ms> member_clock() const { return {}; }
   [[nodiscard]] virtual std::size_t followers() const { return {}; }
+  /// Returns Stats::cut_tolerance.
+  [[nodiscard]] virtual Ms cut_tolerance() const { return limits::ttl_max; }
   /// Returns the current median of the peers' clock offsets, for WallTime::on_tick().
   [[nodiscard]] virtual PeerMedian peers_clock(Now) const { return {}; }
   /// Returns the number of peers whose clocks certainly differ from this node's by more than max_drift.

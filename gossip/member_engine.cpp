@@ -283,6 +283,8 @@ void MemberEngine::on_gossip_round(Now now) {
   replication_.replica.on_gossip_round(now);
   if (!sessions_.departure().has_begun()) cluster_.roster.renew_self_if_due(now);
   links_.forget_before(horizon);
+  if (store_.options().replicated)
+    reserve_watch_.on_tick(now, is_ready(now), replication_.backlog.is_peer_absent());
   replication_.auditor.begin_round(now);
   replication_.catch_up_client.gossip(now);
 }

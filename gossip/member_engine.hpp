@@ -6,6 +6,7 @@
 #include "gossip/engine_state.hpp"
 #include "gossip/fetch/key_lister.hpp"
 #include "gossip/follow/serving.hpp"
+#include "gossip/replication/reserve_watch.hpp"
 #include "gossip/session/incarnation.hpp"
 
 namespace geolru::gossip {
@@ -69,6 +70,7 @@ class MemberEngine final : public Engine, Component {
   bool decides(crdt::KeyHash hash) const override { return deciding_.decides(hash); }
   Ms clock_offset() const override { return cluster_.clock_watch.peers().middle(); }
   std::size_t followers() const override { return followers_.attached(); }
+  Ms cut_tolerance() const override { return reserve_watch_.cut_tolerance(); }
   PeerMedian peers_clock(Now now) const override { return cluster_.clock_watch.peers(now); }
   std::size_t clocks_apart() const override { return cluster_.clock_watch.clocks_apart(); }
   bool clock_is_wrong() const override { return cluster_.clock_watch.is_wrong(); }
@@ -99,6 +101,7 @@ class MemberEngine final : public Engine, Component {
   Sessions sessions_;
   Incarnation incarnation_;
   Deciding deciding_{*state_, cluster_, replication_, fetcher_, sessions_};
+  ReserveWatch reserve_watch_{*state_};
   KeyLister key_lister_{*state_};
   ReadReports read_reports_{*state_, cluster_.ownership, fetcher_};
   FollowerLinks followers_{*state_, cluster_, replication_, sessions_};

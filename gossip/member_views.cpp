@@ -41,6 +41,7 @@ Health MemberEngine::health(Now now) const {
   health.warm = sessions_.is_warm(now);
   replication_.restoration.add_to(health, now);
   deciding_.add_to(health, now);
+  reserve_watch_.add_to(health);
   return health;
 }
 

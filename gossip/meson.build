@@ -32,6 +32,7 @@ engine_sources = files(
   'replication/receiver.cpp',
   'replication/region_source.cpp',
   'replication/replica.cpp',
+  'replication/reserve_watch.cpp',
   'replication/restoration.cpp',
   'replication/resume_token.cpp',
   'replication/resync.cpp',

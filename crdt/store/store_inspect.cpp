@@ -82,6 +82,7 @@ StoreStats StoreCore::stats() {
     sum.live += shard.live();
     in_arena += shard.bytes_in_arena();
     sum.stubs += shard.stubs().count();
+    sum.stub_budget_bytes += shard.options().stubs.kept();
     sum.dropped += shard.slots_dropped();
     sum.misses += shard.misses.load(std::memory_order_relaxed);
     sum.evictions += shard.evictor().evictions();

@@ -54,6 +54,7 @@ enum class Topic : std::uint8_t {
   new_incarnation,
   resync,
   values_dropped,  // A resync dropped values.
+  reserve_low,
   cleared,
   audit,
   key_list,  // A peer did not list its keys.

@@ -29,6 +29,8 @@ class Backlog : Component {
 
   /// Tells the store which writes all peers have, so that it drops those stubs first. Called every round.
   void update_acknowledged(Now now);
+  /// Returns true if the store keeps stubs for a peer that has no link.
+  [[nodiscard]] bool is_peer_absent() const { return acknowledged_by_absent().has_value(); }
   /// Tells the store which changes all links have sent. Called every round, and when links or roles change.
   void update_streamed(Now now);
   /// Called after links have sent changes. Frees the evicted values that were kept only to be sent.

@@ -42,6 +42,8 @@ constexpr GaugeInfo gauges[] = {
     gauge<&Stats::clocks_apart>("clocks_apart", "geolru_clocks_apart",
                                 "Peers whose clocks are more than max_drift away."),
     gauge<&Stats::followers>("followers", "geolru_followers", "Followers that are linked to this member."),
+    gauge<&Stats::cut_tolerance>("cut_tolerance_ms", "geolru_cut_tolerance_seconds",
+                                 "How long a cut may last before it costs values."),
 };
 
 constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {

@@ -29,7 +29,8 @@ constexpr std::string_view known_problems[] = {"seed_unreachable",
                                                "no_member",
                                                "follower_slow",
                                                "writes_lost",
-                                               "source_behind"};
+                                               "source_behind",
+                                               "reserve_low"};
 
 /// Returns the length of the UTF-8 sequence at the start of `text`, or 0 if that sequence is invalid.
 std::size_t utf8_sequence_length(std::string_view text) {

@@ -107,6 +107,7 @@ Stats Cache::stats() const {
     stats.clock_is_wrong = engine.clock_is_wrong();
     stats.clocks_apart = engine.clocks_apart();
     stats.followers = engine.followers();
+    stats.cut_tolerance = engine.cut_tolerance();
     stats.loads_not_stored += engine.stats().follower_loads_not_stored;
     stats.loads_behind += engine.stats().follower_loads_behind;
   });
