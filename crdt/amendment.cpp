@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "crdt/max_ttls.hpp"
+
 namespace geolru::crdt {
 namespace {
 
@@ -59,6 +61,46 @@ Amendment ending_at(WallMs expires, std::optional<Hlc> as_of, const Meta& held, 
   return {as_of, plan, from + plan.ttl()};
 }
 
+/// Plans an amendment whose entry ends at most `lifetime_max` after its version.
+Amendment plan_within(Ms lifetime_max, const Meta& held, const Attributes& attributes,
+                      const AmendmentWish& wish, const AmendmentRules& rules) {
+  const MaxTtls max_ttls{rules.max_ttl, rules.other_max_ttl};
+  EntryOptions kept = options_of(attributes, Ms{held.ttl_ms});
+  if (wish.changes_value) kept.is_hash = wish.is_hash;
+  for (const Tag tag : wish.added_tags) kept.tags.add(tag);
+  const bool had_ttl = !max_ttls.is_unlimited(Ms{held.ttl_ms});
+  const bool has_ttl = wish.ttl ? !max_ttls.is_unlimited(*wish.ttl) : had_ttl;
+  // The entry ends by this long after its version. Otherwise a chain of touches could outlive the tombstone
+  // that beats it.
+  const Ms limit = has_ttl ? lifetime_max - Ms{1} : lifetime_max;
+  WallMs expires = held.expires();
+  if (wish.ttl) {
+    expires = rules.now + std::min(*wish.ttl, lifetime_max);
+    expires += kept.stale_for;
+  } else if (!has_ttl && wish.renewal != Renewal::none && lifetime_max == rules.max_ttl) {
+    expires = rules.now + rules.max_ttl;
+  }
+  // An entry with a TTL must not happen to live as long as one without.
+  const auto end_from = [&](WallMs from) {
+    const Ms lifetime = std::min(expires - from, limit);
+    return from + (has_ttl ? max_ttls.limited(lifetime) : lifetime);
+  };
+
+  // Such an entry may be a load that hides a later write, which its short TTL bounds.
+  const bool is_short_lived = held.as_of.raw % 2 == 1 && Ms{held.ttl_ms} <= rules.max_drift;
+  const bool is_rewritten = is_short_lived && expires > held.expires() && wish.renewal == Renewal::full;
+  if (wish.is_ordinary || is_rewritten)
+    return ending_at(end_from(rules.now), std::nullopt, held, kept, rules.now);
+
+  Hlc as_of = time_after(held, attributes, wish.changes_value, has_ttl && !had_ttl, rules);
+  if (is_short_lived) return ending_at(std::min(expires, held.expires()), as_of, held, kept, rules.now);
+  as_of = renewed_time(as_of, expires - limit, wish, rules);
+  Amendment planned =
+      ending_at(has_ttl ? end_from(as_of.ms()) : as_of.ms() + limit, as_of, held, kept, rules.now);
+  planned.gets_first_ttl = has_ttl && !had_ttl;
+  return planned;
+}
+
 }  // namespace
 
 EntryOptions options_of(const Attributes& attributes, Ms ttl) {
@@ -68,37 +110,16 @@ EntryOptions options_of(const Attributes& attributes, Ms ttl) {
           .is_hash = attributes.is_hash()};
 }
 
+/// Uses the longer `max_ttl` only if this node's own would cut the entry short. So even entries that stay in
+/// use come to fit a lowered `max_ttl`.
 Amendment plan_amendment(const Meta& held, const Attributes& attributes, const AmendmentWish& wish,
                          const AmendmentRules& rules) {
-  EntryOptions kept = options_of(attributes, Ms{held.ttl_ms});
-  if (wish.changes_value) kept.is_hash = wish.is_hash;
-  for (const Tag tag : wish.added_tags) kept.tags.add(tag);
-  const bool had_ttl = Ms{held.ttl_ms} < rules.max_ttl;
-  const bool has_ttl = wish.ttl ? *wish.ttl < rules.max_ttl : had_ttl;
-  // The entry ends by this long after its version. Otherwise a chain of touches could outlive the tombstone
-  // that beats it.
-  const Ms limit = has_ttl ? rules.max_ttl - Ms{1} : rules.max_ttl;
-  WallMs expires = held.expires();
-  if (wish.ttl) {
-    expires = rules.now + std::min(*wish.ttl, rules.max_ttl);
-    expires += kept.stale_for;
-  } else if (!has_ttl && wish.renewal != Renewal::none) {
-    expires = rules.now + rules.max_ttl;
-  }
-
-  // Such an entry may be a load that hides a later write, which its short TTL bounds.
-  const bool is_short_lived = held.as_of.raw % 2 == 1 && Ms{held.ttl_ms} <= rules.max_drift;
-  const bool is_rewritten = is_short_lived && expires > held.expires() && wish.renewal == Renewal::full;
-  if (wish.is_ordinary || is_rewritten)
-    return ending_at(std::min(expires, rules.now + limit), std::nullopt, held, kept, rules.now);
-
-  Hlc as_of = time_after(held, attributes, wish.changes_value, has_ttl && !had_ttl, rules);
-  if (is_short_lived) return ending_at(std::min(expires, held.expires()), as_of, held, kept, rules.now);
-  as_of = renewed_time(as_of, expires - limit, wish, rules);
-  const WallMs latest = as_of.ms() + limit;
-  Amendment planned = ending_at(has_ttl ? std::min(expires, latest) : latest, as_of, held, kept, rules.now);
-  planned.gets_first_ttl = has_ttl && !had_ttl;
-  return planned;
+  const Amendment planned = plan_within(rules.max_ttl, held, attributes, wish, rules);
+  const WallMs needed = wish.ttl ? std::min(rules.now + *wish.ttl, held.expires()) : held.expires();
+  const bool is_cut =
+      wish.ttl > rules.max_ttl || (Ms{held.ttl_ms} > rules.max_ttl && planned.expires < needed);
+  if (!is_cut || rules.other_max_ttl <= rules.max_ttl) return planned;
+  return plan_within(rules.other_max_ttl, held, attributes, wish, rules);
 }
 
 }  // namespace geolru::crdt

@@ -3,7 +3,8 @@
 //
 // An amendment is a record with a new stamp, which competes just after the version that it read. Every set,
 // erase or clear that beats the amended value therefore beats the amendment too, unless it was stamped in the
-// same millisecond as that value. An entry "has no TTL" if it lives for all of `max_ttl`.
+// same millisecond as that value. An entry "has no TTL" if it lives for all of either
+// value of `max_ttl`; see max_ttls.hpp.
 #pragma once
 
 #include <cstdint>
@@ -37,6 +38,7 @@ struct AmendmentRules {
   WallMs wall{};
   WallMs now{};           ///< The hybrid clock's time, which is never before `wall`.
   WallMs first_ttl_at{};  ///< When this node last gave an entry its first TTL.
+  Ms other_max_ttl{};
 };
 
 struct Amendment {

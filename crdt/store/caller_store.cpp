@@ -42,14 +42,14 @@ bool CallerStore::may_be_wanted(KeyHash key_hash, WallMs wall) {
 
 Written CallerStore::set(std::string_view key, std::string_view value, Ms ttl, WallMs wall,
                          const EntryOptions& entry) {
-  const EntryPlan plan{entry, Ms::zero(), ttl, options_.max_ttl};
+  const EntryPlan plan{entry, Ms::zero(), ttl, options_.longest_ttl()};
   return set(draft(key, value, false, plan.attributes()), plan.ttl(), wall);
 }
 
 std::optional<Written> CallerStore::set_if(const Expected& expected, std::string_view key,
                                            std::string_view value, Ms ttl, WallMs wall,
                                            const EntryOptions& entry) {
-  const EntryPlan plan{entry, Ms::zero(), ttl, options_.max_ttl};
+  const EntryPlan plan{entry, Ms::zero(), ttl, options_.longest_ttl()};
   Draft prepared = draft(key, value, false, plan.attributes());
   // A failed attempt leaves the draft as it was.
   const auto attempt = [&] {

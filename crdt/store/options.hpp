@@ -5,6 +5,7 @@
 
 #include "crdt/eviction/policy.hpp"
 #include "crdt/limits.hpp"
+#include "crdt/max_ttls.hpp"
 #include "crdt/memory/epoch_domain.hpp"
 
 namespace geolru::crdt {
@@ -31,10 +32,14 @@ struct StoreOptions {
   /// Maximum number of (key, follower) pairs that the store tracks in order to invalidate followers' values.
   /// Default: one per 256 bytes of capacity, and at least 65,536.
   std::optional<std::size_t> follower_rows = std::nullopt;
+  Ms other_max_ttl{};  ///< The `max_ttl` that other nodes may have during a change; 0: none.
 
+  [[nodiscard]] MaxTtls max_ttls() const { return {max_ttl, other_max_ttl}; }
+  /// Returns the longest TTL that a record may have. `max_ttl` limits only this node's own callers.
+  [[nodiscard]] Ms longest_ttl() const { return max_ttls().longest(); }
   /// Returns how long a slot is remembered after its stamp. After that time, no node can hold or send an
   /// older version that is unexpired, even if clocks differ by `max_drift` in each direction.
-  [[nodiscard]] Ms retention() const { return max_ttl + 2 * max_drift; }
+  [[nodiscard]] Ms retention() const { return longest_ttl() + 2 * max_drift; }
 };
 
 }  // namespace geolru::crdt

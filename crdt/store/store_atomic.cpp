@@ -113,13 +113,14 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
 Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const bool is_set = operation.action == Action::set;
-  const Ms ttl = operation.expires
-                     ? std::max(std::min(*operation.expires - now, options_.max_ttl - Ms{1}), Ms{1})
-                     : operation.ttl;
+  const Ms ttl =
+      operation.expires
+          ? options_.max_ttls().limited(std::clamp(*operation.expires - now, Ms{1}, options_.longest_ttl()))
+          : operation.ttl;
   if (operation.action == Action::erase || !seen.entry || (is_set && !operation.keeps_expiry)) {
     const EntryPlan plan = operation.action == Action::erase
                                ? EntryPlan{{}, Ms::zero(), options_.max_ttl, options_.max_ttl}
-                               : EntryPlan{operation.entry, Ms::zero(), ttl, options_.max_ttl};
+                               : EntryPlan{operation.entry, Ms::zero(), ttl, options_.longest_ttl()};
     return {std::nullopt, plan, now + plan.ttl()};
   }
   const bool keeps_expiry = operation.keeps_expiry && operation.action != Action::expire;
@@ -131,7 +132,7 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
                            .added_tags = operation.action == Action::amend ? operation.entry.tags : Tags{}};
   Amendment planned = plan_amendment(*seen.meta, seen.entry->attributes(), wish,
                                      {options_.max_ttl, options_.max_drift, self(), wall, now,
-                                      first_ttl_at_.load(std::memory_order_relaxed)});
+                                      first_ttl_at_.load(std::memory_order_relaxed), options_.other_max_ttl});
   if (planned.gets_first_ttl) first_ttl_at_.store(wall, std::memory_order_relaxed);
   return planned;
 }
@@ -175,7 +176,8 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
     if (is_clearing_.load(std::memory_order_acquire) || erased_tags_.count() != tag_erases)
       return std::nullopt;
     Ms ttl = planned.plan.ttl();
-    if (!planned.as_of && ttl < options_.max_ttl) ttl = std::max(planned.expires - stamp.hlc.ms(), Ms{1});
+    if (const MaxTtls max_ttls = options_.max_ttls(); !planned.as_of && !max_ttls.is_unlimited(ttl))
+      ttl = max_ttls.limited(std::max(planned.expires - stamp.hlc.ms(), Ms{1}));
     const Meta meta{key.hash, stamp, planned.as_of.value_or(stamp.hlc),
                     static_cast<std::uint32_t>(ttl.count()), deletes};
     Written written;
