@@ -27,10 +27,11 @@ bool FollowerLinks::serves(Now now) const {
 }
 
 void FollowerLinks::adopt(Now now, Link& link) {
-  Follower& follower = followers_
-                           .emplace(link.id, Follower{link.id, link.peer().origin, name_of(link),
-                                                      link.peer().version, now.steady})
-                           .first->second;
+  Follower& follower =
+      followers_
+          .emplace(link.id, Follower{link.id, link.peer().origin, name_of(link), link.peer().version,
+                                     link.peer().max_ttls().longest(), now.steady})
+          .first->second;
   sessions_.give_away(now, link);
   timers_.schedule_by(Timer::followers, now.steady + timing::round_interval);
   if (followers_.size() > limits::links_max) return close(now, follower, "it has too many followers");
@@ -121,7 +122,7 @@ void FollowerLinks::send(Now now, Follower& follower, FollowerUpdate update,
 
 void FollowerLinks::transmit(Now now, Follower& follower, const Message& message) {
   if (follower.phase >= Phase::parted) return;
-  const std::size_t bytes = outbox_.send(follower.link, message);
+  const std::size_t bytes = outbox_.send(follower.link, message, follower.longest_ttl);
   follower.unsent += bytes;
   unsent_ += bytes;
   if (follower.unsent <= follower_unsent_max && unsent_ <= 4 * follower_unsent_max) return;

@@ -23,6 +23,7 @@ class FollowerLinks : Component {
     Origin origin{};
     Words name;
     std::uint32_t version = 0;  ///< The protocol version of the link.
+    Ms longest_ttl{};           ///< The follower rejects a record with a longer TTL.
     SteadyMs heard_at{}, told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;
     Hlc floor = {};  ///< The follower is attached once this node's clock has passed this time.

@@ -89,7 +89,7 @@ void Following::send_part(Now now, Repetition part) {
   if (keeps_times) {
     part.id = part_id;
     part.deadline = deadline;
-    outbox_.send(member_->link, std::move(part));
+    outbox_.send(member_->link, std::move(part), member_->hello->max_ttls().longest());
     return;
   }
   errand::Erase erase;

@@ -96,7 +96,8 @@ void MemberSearch::on_connected(Now now, LinkId link) {
                            .name = options_.name,
                            .wall = now.wall,
                            .version_lowest = protocol_version_of_followers,
-                           .follows = true});
+                           .follows = true,
+                           .other_max_ttl = store_.options().other_max_ttl});
 }
 
 std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Received& message) {
@@ -105,8 +106,12 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
     contact_->hello = *hello;
     if (const auto reason = hello->version < protocol_version_of_followers
                                 ? Words{"it is older than version 0.4"}
-                                : mismatch(*hello, options_, store_.options()))
+                                : mismatch(*hello, options_, store_.options())) {
+      if (is_of_max_ttl(*reason))
+        outbox_.log(now, Severity::error, Topic::node_refused, contact_->target, "refuse ", contact_->target,
+                    ": ", *reason, remedy_for(*reason));
       fail(now, *reason, true);
+    }
   } else if (const auto* goodbye = std::get_if<Goodbye>(&message)) {
     fail(now, Words{Quoted{goodbye->reason}}, true);
   }

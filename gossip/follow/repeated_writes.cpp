@@ -53,7 +53,7 @@ bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_t
   crdt::Meta& meta = set.meta;
   const Ms max_ttl = store_.options().max_ttl;
   if (!store_.clock().admit(meta.as_of, now.wall)) return false;
-  if (meta.as_of.ms() + max_ttl <= store_.clock().now(now.wall)) return true;
+  if (meta.as_of.ms() + store_.options().longest_ttl() <= store_.clock().now(now.wall)) return true;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
   if (held && held->meta.as_of >= meta.as_of) {
     if (held->block || !may_be_stub_of(now, held->meta, set, sent_to)) {

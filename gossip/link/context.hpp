@@ -20,7 +20,7 @@ struct Context {
   EngineStats stats;
   Timers timers;
   Links links;
-  Outbox outbox{stats};
+  Outbox outbox{stats, store.options().longest_ttl()};
   Barrier barrier{store.follower_rows(), links};
 };
 

@@ -56,7 +56,7 @@ void Origins::keep_only(const std::vector<bool>& used) {
 
 Hlc StampColumn::find(Origin origin) const {
   const auto number = origins_->find(origin);
-  return number && *number < stamps_.size() ? stamps_[*number] : Hlc{};
+  return number && *number < stamps_.size() ? std::max(stamps_[*number], floor_) : floor_;
 }
 
 void StampColumn::learn(const Stamps& updates) {

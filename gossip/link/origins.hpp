@@ -2,6 +2,7 @@
 // watermarks in a plain array. Not thread-safe: the engine serialises all calls.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -35,12 +36,15 @@ class Origins {
   Number end_ = 0;
 };
 
-/// Holds one stamp per origin, indexed by the origin's number. A missing stamp reads as zero.
+/// Holds one stamp per origin, indexed by the origin's number. A missing stamp reads as the floor.
 class StampColumn {
  public:
   explicit StampColumn(Origins& origins) : origins_{&origins} {}
 
   [[nodiscard]] Hlc find(Origin origin) const;
+  /// Makes find() return at least `floor` for every origin. A floor falls only with a clock that is set back.
+  void set_floor(Hlc floor) { losses_ += floor < std::exchange(floor_, floor) ? 1 : 0; }
+  [[nodiscard]] Hlc floor() const { return floor_; }
   /// Raises the stamps to at least those in `updates`. Ignores new origins if no number is left for them.
   void learn(const Stamps& updates);
   void forget_before(WallMs horizon);
@@ -48,7 +52,7 @@ class StampColumn {
   void forget(const std::vector<bool>& numbers);
   /// Returns the nonzero stamps, sorted by origin.
   [[nodiscard]] Stamps sorted() const;
-  /// Returns how often forget() was called. Each call may have lowered a stamp.
+  /// Returns a counter that rises whenever a stamp may have fallen.
   [[nodiscard]] std::uint64_t losses() const { return losses_; }
   /// Sets the entry in `used` of each origin that has a stamp. `used` must have Origins::end() entries.
   void mark_used(std::vector<bool>& used) const;
@@ -56,6 +60,7 @@ class StampColumn {
  private:
   Origins* origins_;
   std::vector<Hlc> stamps_;
+  Hlc floor_;
   std::uint64_t losses_ = 0;
 };
 

@@ -21,7 +21,9 @@ Frame Outbox::encode_once(const Message& message) {
   return encode(message);
 }
 
-Frame Outbox::encode_for(const Link& link, const Message& message) {
+Frame Outbox::encode_for(const Link& link, const Message& whole) {
+  const std::optional<Message> cut = cut_to(link.peer().max_ttls().longest(), whole);
+  const Message& message = cut ? *cut : whole;
   if (link.takes_packed_records()) {
     ++stats_.encodings;
     return encode_packed(message);
@@ -47,8 +49,13 @@ void Outbox::send_or_defer(Link& link, Frame frame) {
   if (frames.size() < limits::deferred_frames_max) frames.push_back(std::move(frame));
 }
 
-std::size_t Outbox::send(LinkId link, const Message& message) {
-  const Frame frame = encode_once(message);
+std::optional<Message> Outbox::cut_to(Ms longest_ttl, const Message& message) const {
+  return longest_ttl < longest_ttl_ ? std::optional{with_ttls_cut(message, longest_ttl)} : std::nullopt;
+}
+
+std::size_t Outbox::send(LinkId link, const Message& message, Ms longest_ttl) {
+  const std::optional<Message> cut = cut_to(longest_ttl, message);
+  const Frame frame = encode_once(cut ? *cut : message);
   add(Send{link, frame});
   stats_.bytes_out += frame->size();
   ++stats_.frames_out;

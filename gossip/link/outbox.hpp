@@ -31,7 +31,7 @@ enum class Priority : std::uint8_t { data, control };
 
 class Outbox {
  public:
-  explicit Outbox(EngineStats& stats) : stats_{stats} {}
+  Outbox(EngineStats& stats, Ms longest_ttl) : stats_{stats}, longest_ttl_{longest_ttl} {}
 
   /// This bit is set in the id of each request that this node makes on behalf of a follower. add() queues the
   /// result of such a request for take_for_followers(), instead of passing it out of the engine.
@@ -61,10 +61,11 @@ class Outbox {
   void send_or_defer(Link& link, const Message& message) { send_or_defer(link, encode_for(link, message)); }
   void send_or_defer(Link& link, Frame frame);
   /// Sends a message on a link between a follower and a member. No send window applies, so the caller must
-  /// bound the queued bytes itself. Returns the size of the frame.
-  std::size_t send(LinkId link, const Message& message);
-  /// Encodes a message for one link, without the values that its peer would misread.
-  [[nodiscard]] Frame encode_for(const Link& link, const Message& message);
+  /// bound the queued bytes itself. Returns the size of the frame. A message with records needs the
+  /// `longest_ttl` that its receiver accepts.
+  std::size_t send(LinkId link, const Message& message, Ms longest_ttl = Ms::max());
+  /// Encodes a message for one link, without the values and TTLs that its peer would misread or reject.
+  [[nodiscard]] Frame encode_for(const Link& link, const Message& whole);
   /// Encodes a message into a frame that can be sent on several links. If it has values with attributes,
   /// every peer must understand them.
   [[nodiscard]] Frame encode_once(const Message& message);
@@ -102,8 +103,10 @@ class Outbox {
  private:
   void log_words(Now now, Severity severity, Topic topic, std::string_view subject, const Words& words);
   [[nodiscard]] static std::string subject_of(const Link& link);
+  [[nodiscard]] std::optional<Message> cut_to(Ms longest_ttl, const Message& message) const;
 
   EngineStats& stats_;
+  const Ms longest_ttl_;
   std::deque<Output> outputs_;
   std::vector<Output> for_followers_;
   LogBook log_book_;

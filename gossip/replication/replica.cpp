@@ -43,16 +43,25 @@ const Stamps& Replica::gc_horizons_above(const Link& link) {
 Stamps Replica::take_unsent_gc_horizons(const Link& link) {
   const Stamps& all = gc_horizons();
   Stamps unsent = std::exchange(peers_[link].unsent, Stamps{}).value_or(all);
-  std::erase_if(unsent, [&](const auto& row) { return row.second > crdt::find_stamp(all, row.first); });
+  std::erase_if(unsent, [&](const auto& row) {
+    return row.second > crdt::find_stamp(all, row.first) || row.second <= link.progress.watermarks().floor();
+  });
   return unsent;
+}
+
+void Replica::note_expired_at(Now now, Link& link) {
+  const Ms shorter_by = store_.options().longest_ttl() - link.peer().max_ttls().longest();
+  if (shorter_by > Ms{0})
+    link.progress.on_expired_up_to(store_.clock().now(now.wall) - store_.options().retention() + shorter_by);
 }
 
 void Replica::on_gossip_round(Now now) {
   const WallMs forgotten = store_.clock().last().ms() - store_.options().retention();
   const auto has_expired = [&](const auto& row) { return row.second.ms() <= forgotten; };
   std::erase_if(gc_horizons_, has_expired);
-  for (const Link& link : links_) {
+  for (Link& link : links_) {
     if (peers_[link].above) std::erase_if(*peers_[link].above, has_expired);
+    if (link.is_established()) note_expired_at(now, link);
   }
   std::erase_if(recent_writers_, [&](Origin origin) {
     return is_stalled(now, origin) && store_.orphan_summary(origin, watermarks_.of(origin)).empty();

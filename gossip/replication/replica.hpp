@@ -36,6 +36,9 @@ class Replica : Component {
   /// Drops expired GC horizons. Also removes an origin from recent_writers() if its watermark has stopped
   /// advancing and the store has none of its writes above that watermark.
   void on_gossip_round(Now now);
+  /// A peer with a shorter retention has dropped its watermarks of origins that ended long ago. Without this
+  /// call, it would seem to lack their writes, and their GC horizons would stop the stream.
+  void note_expired_at(Now now, Link& link);
   /// Called during a resync with the GC horizons that this node will adopt at its end. Incoming records are
   /// checked against those horizons from now on.
   void expect_gc_horizons(const Stamps& gc_horizons) { learn_stamps(expected_gc_horizons_, gc_horizons); }

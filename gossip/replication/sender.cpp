@@ -293,10 +293,12 @@ void Sender::send_batch(Now now, Link& link, Batch& batch) {
     if (!own.empty()) return send_records(now, link, own, {});
   }
   std::vector<crdt::Outgoing>& records = is_whole ? batch.records : batch.for_full;
-  // The links that share a batch are all near or all far, so only an older peer needs a frame of its own.
-  const bool is_older =
-      link.is_near() ? has_withheld_values(records, link.peer().version) : !link.takes_packed_records();
-  if (is_older) return send_frame(now, link, outbox_.encode_for(link, Records{.records = records}), records);
+  // The links that share a batch are all near or all far, so only a peer that understands less needs a
+  // frame of its own.
+  const bool needs_own =
+      link.peer().max_ttls().longest() < store_.options().longest_ttl() ||
+      (link.is_near() ? has_withheld_values(records, link.peer().version) : !link.takes_packed_records());
+  if (needs_own) return send_frame(now, link, outbox_.encode_for(link, Records{.records = records}), records);
   Frame& frame = is_whole ? batch.frame : batch.frame_for_full;
   if (!frame) frame = encode_records(link, records, {});
   send_frame(now, link, frame, records);

@@ -170,7 +170,8 @@ void Sender::consider_push(Now now, Link& link) {
   auto next = reported.begin();
   for (const auto& [origin, ours] : watermarks_.all()) {
     while (next != reported.end() && next->first < origin) ++next;
-    const Hlc theirs = next != reported.end() && next->first == origin ? next->second : Hlc{};
+    const Hlc theirs = std::max(next != reported.end() && next->first == origin ? next->second : Hlc{},
+                                link.progress.watermarks().floor());
     if (theirs >= ours && !replica_.recent_writers().contains(origin)) continue;
     const bool is_streamed = origin == store_.self() && link.streams.out() == Link::Out::live;
     if (origin == link.peer().origin || is_streamed) continue;

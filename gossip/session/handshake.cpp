@@ -49,7 +49,8 @@ void Sessions::send_hello(Now now, Link& link) {
                            .identity = options_.identity,
                            .compresses = options_.compresses,
                            .serves = options_.serves_followers,
-                           .zone = options_.zone});
+                           .zone = options_.zone,
+                           .other_max_ttl = rules.other_max_ttl});
 }
 
 std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
@@ -66,7 +67,12 @@ std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
   }
   if (hello.cluster != options.cluster)
     return differs(Words{"cluster"}, Quoted{hello.cluster}, Quoted{options.cluster});
-  if (hello.max_ttl != rules.max_ttl) return differs(Words{"max_ttl"}, hello.max_ttl, rules.max_ttl);
+  const auto max_ttl = [](const auto& of) {
+    return Words{of.max_ttl,
+                 of.other_max_ttl == Ms{0} ? Words{} : Words{" (other_max_ttl ", of.other_max_ttl, ")"}};
+  };
+  if (!rules.max_ttls().agrees_with(hello.max_ttls()))
+    return differs(Words{"max_ttl"}, max_ttl(hello), max_ttl(rules));
   if (hello.max_drift != rules.max_drift)
     return differs(Words{"max_drift"}, hello.max_drift, rules.max_drift);
   return std::nullopt;
@@ -98,16 +104,25 @@ void Sessions::on_hello(Now now, Link& link, const Hello& hello) {
   if (close_duplicates(now, link)) on_established(now, link);
 }
 
+bool is_of_max_ttl(const Words& reason) { return reason.text().starts_with("max_ttl"); }
+
+Words remedy_for(const Words& reason) {
+  if (is_of_max_ttl(reason)) {
+    return Words{
+        ". The two sides miss each other's writes. Change max_ttl in two deploys: first set "
+        "other_max_ttl to the new value on all nodes, and then swap the two options"};
+  }
+  if (!reason.text().starts_with("max_drift")) return Words{};
+  return Words{
+      ". All nodes need the same value. If a deploy changes it, call clear() after the last old node "
+      "has stopped: old and new nodes miss each other's invalidations"};
+}
+
 void Sessions::refuse_handshake(Now now, Link& link, const Words& reason) {
   ++stats_.refused_handshakes;
-  const bool is_retention_option = reason.text().starts_with("max_");
-  const Words line{
-      "refuse ", name_of(link), ": ", reason,
-      is_retention_option
-          ? Words{". All nodes need the same value. If a deploy changes it, call clear() after the "
-                  "last old node has stopped: old and new nodes miss each other's invalidations"}
-          : Words{}};
-  outbox_.log(now, Severity::warning, Topic::node_refused, link, line);
+  const Words line{"refuse ", name_of(link), ": ", reason, remedy_for(reason)};
+  outbox_.log(now, is_of_max_ttl(reason) ? Severity::error : Severity::warning, Topic::node_refused, link,
+              line);
   health_.on_refusal(now, line);
   // Send a hello even so. The peer then detects the mismatch itself, and can log both nodes' settings.
   if (!link.session.is_dialled()) send_hello(now, link);
@@ -147,6 +162,7 @@ void Sessions::on_established(Now now, Link& link) {
   if (own != nullptr && own->stamp != link.session.hello_member_stamp())
     outbox_.send(link, Members{.members = {*own}, .are_news = true});
   learn_from_hello(now, link);
+  replication_.replica.note_expired_at(now, link);
   link.activity.on_needed(now.steady);
   // Choose the relays first, because the peer forwards writes only if it is a relay when it receives them.
   if (cluster_.topology.rank_small_cluster()) cluster_.topology.choose_ingresses(now);

@@ -15,6 +15,9 @@ namespace geolru::gossip {
 /// Returns why a node with these options cannot link with the hello's sender, or nullopt if it can.
 [[nodiscard]] std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
                                             const crdt::StoreOptions& rules);
+/// Both take a result of mismatch(). The remedy continues its sentence, and may be empty.
+[[nodiscard]] bool is_of_max_ttl(const Words& reason);
+[[nodiscard]] Words remedy_for(const Words& reason);
 
 class Sessions : Component {
  public:

@@ -59,11 +59,11 @@ void check_settings(BlockReader& in, std::string_view cluster, const crdt::Store
                         ? Words{"it is of a local cache, and this cache is a node of a cluster"}
                         : Words{"it is of a node of a cluster, and this cache is local"});
   }
-  // Nodes that differ in these settings do not link, so they have missed each other's writes.
   const Ms max_ttl{in.take<std::uint32_t>()};
   const Ms max_drift{in.take<std::uint32_t>()};
-  if (options.replicated ? max_ttl != options.max_ttl : max_ttl > options.max_ttl)
-    reject_snapshot("it has another max_ttl: ", max_ttl, " there, ", options.max_ttl, " here");
+  if (max_ttl > options.longest_ttl())
+    reject_snapshot("it has another max_ttl: ", max_ttl, " there, ", options.longest_ttl(), " here");
+  // Nodes that differ in this setting do not link, so they have missed each other's writes.
   if (options.replicated && max_drift != options.max_drift)
     reject_snapshot("it has another max_drift: ", max_drift, " there, ", options.max_drift, " here");
 }
@@ -152,7 +152,7 @@ SavedRecord take_record(BlockReader& in, const crdt::EngineStore& store, Hlc clo
   to.meta.ttl_ms = in.take<std::uint32_t>();
   in.require(flags <= flag::all && !(to.has_value && to.meta.deleted), "a record has unknown flags");
   in.require(to.meta.as_of <= to.meta.stamp.hlc && to.meta.stamp.hlc <= closed &&
-                 Ms{to.meta.ttl_ms} <= store.options().max_ttl,
+                 Ms{to.meta.ttl_ms} <= store.options().longest_ttl(),
              "a record has impossible times");
   if (!to.has_value) {
     to.meta.hash = crdt::KeyHash{in.take<std::uint64_t>()};

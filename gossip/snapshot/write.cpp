@@ -71,11 +71,23 @@ void put_origins(BlockWriter& out, const std::vector<Origin>& origins) {
   for (const Origin origin : origins) out.put(static_cast<std::uint64_t>(origin));
 }
 
-void put_settings(BlockWriter& out, std::string_view cluster, const crdt::StoreOptions& options) {
+/// Returns the `max_ttl` that a reader needs. It is the longer one only if a record needs that, so that a node
+/// keeps its snapshot when a deploy removes `other_max_ttl`.
+Ms needed_max_ttl(crdt::EngineStore& store) {
+  Ms needed = store.options().max_ttl;
+  if (needed == store.options().longest_ttl()) return needed;
+  store.for_each([&](const crdt::Outgoing& held) {
+    if (Ms{held.meta.ttl_ms} > needed) needed = store.options().longest_ttl();
+  });
+  return needed;
+}
+
+void put_settings(BlockWriter& out, std::string_view cluster, crdt::EngineStore& store) {
+  const crdt::StoreOptions& options = store.options();
   out.put(static_cast<std::uint8_t>(cluster.size()));
   out.put_bytes(cluster);
   out.put(static_cast<std::uint8_t>(options.replicated));
-  out.put(static_cast<std::uint32_t>(options.max_ttl.count()));
+  out.put(static_cast<std::uint32_t>(needed_max_ttl(store).count()));
   out.put(static_cast<std::uint32_t>(options.max_drift.count()));
 }
 
@@ -124,7 +136,7 @@ std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const Sa
   const auto [classes, has_hash] = count_by_age(store, now);
   const std::uint32_t version = has_hash || !fits_version_1(state) ? 2 : 1;
   BlockWriter out{sink, version};
-  put_settings(out, cluster, store.options());
+  put_settings(out, cluster, store);
   put_time(out, now);
   put_state(out, state, version);
   // A local cache merges no writes of others, so it needs neither GC horizons nor stubs.

@@ -82,6 +82,7 @@ Hello decode_one(schema::Hello::Reader from) {
   to.follows = from.getFollows();
   to.serves = from.getServes();
   to.zone = name(from.getZone());
+  to.other_max_ttl = Ms{from.getOtherMaxTtlMs()};
   return to;
 }
 

@@ -202,6 +202,7 @@ Frame encode_one(const Hello& hello) {
     to.setCompresses(hello.compresses);
     to.setFollows(hello.follows);
     to.setServes(hello.serves);
+    to.setOtherMaxTtlMs(to_u32(hello.other_max_ttl));
     if (!hello.zone.empty()) to.setZone(text(hello.zone));
   });
 }

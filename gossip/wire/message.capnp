@@ -70,6 +70,7 @@ struct Hello {
   follows @18 :Bool;    # Since protocol 8. The sender is a follower.
   serves @19 :Bool;     # Since protocol 8. The sender takes followers.
   zone @20 :Text;       # Since protocol 9. Empty if the sender has none.
+  otherMaxTtlMs @21 :UInt32;  # Since protocol 9. Another maxTtlMs that the sender links with, or 0.
 }
 
 struct Goodbye {

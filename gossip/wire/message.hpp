@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "crdt/limits.hpp"
+#include "crdt/max_ttls.hpp"
 #include "crdt/register.hpp"
 #include "crdt/shard/outgoing.hpp"
 #include "crdt/shard/use_order.hpp"
@@ -103,6 +104,9 @@ struct Hello {
   bool follows = false;   ///< The sender is a follower: it caches only the keys that it reads.
   bool serves = false;    ///< The sender is a member that accepts followers.
   std::string zone = {};  ///< Empty if the sender has none.
+  Ms other_max_ttl{};
+
+  [[nodiscard]] crdt::MaxTtls max_ttls() const { return {max_ttl, other_max_ttl}; }
 };
 
 /// The last message of a link. Gives the reason for closing, which both sides log.

@@ -81,4 +81,21 @@ std::optional<Message> without_withheld_values(const Message& message, std::uint
   return std::visit([&](const auto& one) { return withheld(one, version); }, message);
 }
 
+Message with_ttls_cut(Message message, Ms longest) {
+  const auto cut = [&](crdt::Meta& meta) {
+    meta.ttl_ms = std::min(meta.ttl_ms, static_cast<std::uint32_t>(longest.count()));
+  };
+  const auto cut_records = [&](auto& one) {
+    if constexpr (requires { one.records; }) {
+      for (crdt::Outgoing& record : one.records) cut(record.meta);
+    }
+  };
+  std::visit(cut_records, message);
+  if (auto* const update = std::get_if<FollowerUpdate>(&message)) {
+    std::ranges::for_each(update->notices, cut);
+    if (update->record) cut(update->record->meta);
+  }
+  return message;
+}
+
 }  // namespace geolru::gossip
