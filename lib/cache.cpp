@@ -79,7 +79,7 @@ WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions o
   Impl& cache = impl();
   cache.policy.check(options);
   if (cache.sets_inline && cache.policy.is_plain(options)) [[likely]]
-    return cache.set(key, value, cache.policy.plain_ttl(options.ttl));
+    return cache.set(key, value, cache.policy.plain_ttl(options));
   return Impl::token_of(cache.role().set(std::array{std::pair{key, value}}, options));
 }
 

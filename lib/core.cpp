@@ -20,7 +20,11 @@ Core::Core(const Options& options, const crdt::StoreOptions& store_options, crdt
            gossip::Port& its_port, std::uint64_t seed)
     : store{store_options, origin},
       port{its_port},
-      policy{options, store, seed},
+      policy{options, store, seed,
+             [this](crdt::Ms ttl) {
+               counts.count(&LoadCounters::ttls_cut);
+               failure_log.note_ttl_cut(ttl, store.options().max_ttl);
+             }},
       region{options.region},
       zone{text::trim(options.zone)},
       replicated{store_options.replicated},

@@ -18,8 +18,8 @@ namespace {
 using Action = crdt::Operation::Action;
 using Condition = crdt::Operation::Condition;
 
-crdt::Ms checked_ttl(const char* call, crdt::Ms ttl, const crdt::Store& store) {
-  if (ttl > crdt::Ms::zero()) return std::min(ttl, store.options().max_ttl);
+crdt::Ms checked_ttl(const char* call, crdt::Ms ttl, const EntryPolicy& policy) {
+  if (ttl > crdt::Ms::zero()) return policy.allowed(ttl);
   throw std::invalid_argument{std::string{"geolru: the TTL of "} + call + " is " +
                               std::to_string(ttl.count()) + " ms; make it positive, or erase the key"};
 }
@@ -43,7 +43,7 @@ gossip::CallRequest increment_request(Core& core, std::string_view key, std::int
 gossip::CallRequest expire_request(Core& core, std::string_view key, crdt::Ms ttl,
                                    const AtomicOptions& options) {
   gossip::CallRequest request = core.prepare({.key = key, .action = Action::expire}, options);
-  request.operation.ttl = checked_ttl("expire", ttl, core.store);
+  request.operation.ttl = checked_ttl("expire", ttl, core.policy);
   return request;
 }
 
@@ -71,9 +71,11 @@ gossip::CallRequest swap_request(Core& core, std::string_view key, const std::op
     request.operation.entry.tags.add(tag);
   // An absent key has no expiry to change, and `declined` must mean a conflict.
   if (!seen && change.kind == EntryChange::Kind::expire) request.operation.action = Action::keep;
-  if (change.expires)
-    request.operation.expires =
-        crdt::WallMs{std::max(std::chrono::floor<crdt::Ms>(change.expires->time_since_epoch()), crdt::Ms{1})};
+  if (change.expires) {
+    const crdt::WallMs at{
+        std::max(std::chrono::floor<crdt::Ms>(change.expires->time_since_epoch()), crdt::Ms{1})};
+    request.operation.expires = std::min(at, core.port.wall() + core.store.options().max_ttl - crdt::Ms{1});
+  }
   if (change.turn != 0) request.id = gossip::CallId{change.turn};
   request.copy = crdt::BlockRef::share(entry);
   return request;
@@ -127,7 +129,7 @@ void Cache::Impl::ask_async(const gossip::CallRequest& request, DecidedCallback 
 std::optional<std::chrono::milliseconds> Cache::touch(std::string_view key, std::chrono::milliseconds ttl,
                                                       TouchOptions options) {
   Impl& cache = impl();
-  ttl = checked_ttl("touch", ttl, cache.store);
+  ttl = checked_ttl("touch", ttl, cache.policy);
   if (!is_share(options.slack)) {
     throw std::invalid_argument{"geolru: TouchOptions::slack is " + std::to_string(options.slack) +
                                 "; set it to a share of the TTL, from 0 to 1"};

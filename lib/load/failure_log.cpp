@@ -34,4 +34,14 @@ void FailureLog::note_source_ahead(crdt::Ms lead) {
   port_.log({gossip::Severity::warning, line.text()});
 }
 
+void FailureLog::note_ttl_cut(crdt::Ms ttl, crdt::Ms max_ttl) {
+  if (has_cut_ttl_ || has_cut_ttl_.exchange(true) || next_line_at_.load() == crdt::WallMs::max()) return;
+  const gossip::Words line{
+      ttl > crdt::limits::ttl_max ? gossip::Words{"a TTL of over 49 days"} : gossip::Words{"a TTL of ", ttl},
+      " is cut to max_ttl, which is ", max_ttl,
+      "; to keep entries longer, raise max_ttl. A running cluster needs two deploys for that: first set "
+      "other_max_ttl to the new value, and then swap the two options (see ttls_cut; logged once)"};
+  port_.log({gossip::Severity::warning, line.text()});
+}
+
 }  // namespace geolru

@@ -1,4 +1,4 @@
-// lib/load/failure_log.hpp – logs loader faults that callers do not see, such as an exception that is masked
+// lib/load/failure_log.hpp – logs faults that callers do not see, such as a loader's exception that is masked
 // by serving the cached value. Thread-safe.
 #pragma once
 
@@ -24,12 +24,15 @@ class FailureLog {
   /// Called when a loader's `Loaded::as_of` shows that its source has stalled. Health then reports that.
   void note_source_behind() { source_behind_until_ = port_.wall() + interval; }
   [[nodiscard]] bool is_source_behind() const { return port_.wall() < source_behind_until_.load(); }
+  /// Logs the first TTL that is cut to `max_ttl`.
+  void note_ttl_cut(crdt::Ms ttl, crdt::Ms max_ttl);
   /// Logs nothing from now on.
   void mute() { next_line_at_ = crdt::WallMs::max(); }
 
  private:
   gossip::Port& port_;
   std::atomic<crdt::WallMs> next_line_at_{}, source_behind_until_{};
+  std::atomic<bool> has_cut_ttl_{false};
 };
 
 }  // namespace geolru

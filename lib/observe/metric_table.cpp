@@ -68,6 +68,7 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
     {"loads_behind", "Loads whose source was older than the last write of their key."},
     {"verifications", "Loads that checked a cached value against its source."},
     {"verify_mismatches", "Entries that were erased because they differed from their source."},
+    {"ttls_cut", "TTLs that were cut to max_ttl."},
     {"frames_in", "Messages received."},
     {"frames_out", "Messages sent."},
     {"bytes_in", "Bytes received."},

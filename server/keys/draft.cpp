@@ -10,9 +10,10 @@ namespace geolru::server {
 Ms unix_time() { return std::chrono::floor<Ms>(std::chrono::system_clock::now().time_since_epoch()); }
 
 Expiry ExpiryRules::expiry_of(const FetchedEntry& entry) const {
+  const auto lifetime = entry.expires - entry.written;
   return {.at = std::chrono::floor<Ms>(entry.expires.time_since_epoch()),
           .left = entry.ttl,
-          .is_persistent = entry.expires - entry.written >= max_ttl};
+          .is_persistent = lifetime == max_ttl || lifetime == other_max_ttl};
 }
 
 Ms ExpiryRules::ttl_of(Lifetime lifetime) const {

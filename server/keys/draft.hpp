@@ -44,11 +44,12 @@ struct Expiry {
 };
 
 /// Every entry of the cache expires, but clients rely on keys without a TTL: a rate limiter sends EXPIRE only
-/// if TTL answers -1. So an entry that was written with all of `max_ttl` counts as persistent, and a TTL that
-/// a client gives is kept below `max_ttl`.
+/// if TTL answers -1. So an entry that was written with all of `max_ttl` or `other_max_ttl` counts as
+/// persistent, and the cache keeps a TTL that a client gives from being either.
 struct ExpiryRules {
   Ms max_ttl{};
   Ms standard_ttl{};
+  Ms other_max_ttl{};
 
   [[nodiscard]] Expiry expiry_of(const FetchedEntry& entry) const;
   /// `lifetime` must not be `kept`.

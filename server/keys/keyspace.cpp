@@ -26,7 +26,8 @@ Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Settings& settings)
     : cache_{cache},
       tracking_{tracking},
       rules_{.max_ttl = settings.cache.max_ttl,
-             .standard_ttl = settings.cache.ttl.value_or(settings.cache.max_ttl)},
+             .standard_ttl = settings.cache.ttl.value_or(settings.cache.max_ttl),
+             .other_max_ttl = settings.cache.other_max_ttl},
       atomic_options_{.timeout = std::max(settings.cache.fetch_timeout, decider_timeout_min),
                       .alone_if_unreachable = settings.decide_alone,
                       .renews_fully = true,
@@ -64,7 +65,7 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
   AtomicOptions options = atomic_options_;
   options.set = options_for(database_of(key), draft.lifetime(), draft.tags());
   options.set.is_hash = draft.type() == Type::hash;
-  if (const Lifetime lifetime = draft.lifetime(); lifetime.ends_at && lifetime.ttl == options.set.ttl)
+  if (const Lifetime lifetime = draft.lifetime(); lifetime.ends_at && lifetime.ttl == rules_.ttl_of(lifetime))
     change.expires = std::chrono::system_clock::time_point{*lifetime.ends_at};
   // A decider that runs geolru 0.3 rejects large values, so this node may have to decide the write itself.
   if (std::max(change.value.size(), draft.seen() ? draft.seen()->value.size() : 0) > small_bytes_max)
@@ -100,8 +101,9 @@ void Keyspace::flush(Client& writer, unsigned database) {
 SetOptions Keyspace::options_for(unsigned database, Lifetime lifetime, std::vector<std::string> tags) const {
   SetOptions options;
   options.stale_if_error = Ms::zero();  // Only loaders can use an expired value, and clients have none.
-  if (lifetime.kind == Lifetime::Kind::limited || lifetime.kind == Lifetime::Kind::persistent)
-    options.ttl = rules_.ttl_of(lifetime);
+  options.stays_limited = lifetime.kind == Lifetime::Kind::limited;
+  if (options.stays_limited) options.ttl = lifetime.ttl;
+  if (lifetime.kind == Lifetime::Kind::persistent) options.ttl = rules_.max_ttl;
   options.tags = std::move(tags);
   if (database != 0) options.tags.push_back(database_tag(database));
   return options;

@@ -90,7 +90,6 @@ Ref options_summary(Options& options, Arguments) {
       .add("has_secrets", !options.secrets.empty())
       .add("connect_timeout", options.connect_timeout)
       .add("confirm_writes", options.confirm_writes)
-      .add("max_ttl", options.max_ttl)
       .add("refresh_after", options.refresh_after)
       .add("stale_if_error", options.stale_if_error)
       .add("empty_ttl", options.empty_ttl)
@@ -107,7 +106,8 @@ Ref options_mismatch(Options& own, Arguments arguments) {
       {"cluster", own.cluster == member.cluster},
       {"region", own.region == member.region},
       {"listen", own.listen == member.listen},
-      {"max_ttl", own.max_ttl == member.max_ttl},
+      {"max_ttl", own.max_ttl == member.max_ttl ||
+                      (own.max_ttl == member.other_max_ttl && own.other_max_ttl == member.max_ttl)},
       {"max_drift", own.max_drift == member.max_drift},
       {"secret", own.secrets.empty() || std::ranges::count(member.secrets, own.secrets.front()) != 0},
       {"secret_file", own.secret_file == member.secret_file},

@@ -26,7 +26,6 @@ _DECIDER_TIMEOUT_MS = 4000
 """After this time a member decides by itself, which can lose or repeat a call. The time therefore exceeds the
 3 s after which a silent decider's successor takes over."""
 
-_cut: weakref.WeakSet[Cache] = weakref.WeakSet()  # The caches that have warned of a timeout.
 _emptied: weakref.WeakSet[Cache] = weakref.WeakSet()  # The caches that have warned of a large session.
 
 
@@ -58,7 +57,6 @@ class Backend:
         self._reach: Reach | None = None
         self._raises = False  # A read or an erase that nobody answers raises Unreachable.
         self._is_replicated: bool = summary["replicated"]
-        self._max_ttl: float = summary["max_ttl"]
         has_rivals = has_rivals and self._is_replicated
         self._suffix = "@" + hashlib.sha256(namespace.encode()).hexdigest()[:12] if has_rivals else ""
 
@@ -130,14 +128,6 @@ class Backend:
 
     # -- Writing -------------------------------------------------------------------------------------------
 
-    def _checked(self, ttl: float) -> float:
-        if ttl > self._max_ttl and self._cache not in _cut:
-            _cut.add(self._cache)
-            asked = "An unlimited timeout" if ttl == FOR_EVER else f"A timeout of {ttl:.0f} s"
-            logger.warning("%s is cut to max_ttl, which is %.0f s; to keep entries longer, raise the option "
-                           "max_ttl on all nodes", asked, self._max_ttl)
-        return ttl
-
     def _terms(self, ttl: float | None = None) -> CallTerms:
         """The terms of an atomic call on a key that has just been fetched."""
         return CallTerms(entry_options(ttl, self._tag, reach=self._reach), _DECIDER_TIMEOUT_MS,
@@ -171,7 +161,7 @@ class Backend:
             yield from self.delete_many(list(entries))
             return []
         refused, replica = [], self._cache._own()
-        options = entry_options(self._checked(ttl), self._tag)
+        options = entry_options(ttl, self._tag)
 
         def begin(places: list[str]) -> Iterator[tuple[_core.Pending, int]]:
             for (key, value), place in zip(entries.items(), places):
@@ -200,7 +190,7 @@ class Backend:
         return (yield from self._or_else(self._add_at(key, place, value, ttl, is_session), False, is_session))
 
     def _add_at(self, key: str, place: str, value: Any, ttl: float, is_session: bool) -> Steps[bool]:
-        replica, terms = self._cache._own(), self._terms(self._checked(ttl))
+        replica, terms = self._cache._own(), self._terms(ttl)
         try:
             return (yield from _decisions.add(replica, place, value, terms))
         except ValueError as error:
@@ -212,7 +202,7 @@ class Backend:
         if ttl <= 0:
             return (yield from self.touch(key, ttl))
         place, _ = yield from self._find(key, is_session)
-        replica, terms = self._cache._own(), self._terms(self._checked(ttl))
+        replica, terms = self._cache._own(), self._terms(ttl)
 
         def write(new: Any) -> Steps[tuple[bool, Any]]:
             call = _decisions.modify(replica, place, lambda old: KEEP if old is MISSING else new, False,
@@ -237,7 +227,7 @@ class Backend:
         return values.get(key, constant)
 
     def _load_terms(self, ttl: float) -> tuple[EntryOptions | None, Terms]:
-        options = entry_options(self._checked(ttl), self._tag, reach=self._reach)
+        options = entry_options(ttl, self._tag, reach=self._reach)
         # `default` belongs to the request, so a refresh must not outlive that.
         return options, Terms(namespace=self._tag, borrows=borrows_always)
 
@@ -292,7 +282,7 @@ class Backend:
             if exists:
                 yield from _decisions.erase(self._cache._own(), [place])
             return exists
-        replica, new_ttl = self._cache._own(), milliseconds("timeout", self._checked(ttl))
+        replica, new_ttl = self._cache._own(), milliseconds("timeout", ttl)
         return (yield from self._or_else(_decisions.expire(replica, place, new_ttl, self._terms()), False))
 
     def increment(self, key: str, delta: int, start: Any = MISSING, ttl: float | None = None) -> Steps[Any]:
