@@ -79,7 +79,8 @@ std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::v
     out.push_back({.meta = meta,
                    .block = BlockRef::share(&block),
                    .band = is_at_or_after(used_at, visit.began) ? 0 : visit.passes_ended,
-                   .provenance = block.provenance()});
+                   .provenance = block.provenance(),
+                   .is_copy = block.is_copy()});
   });
   visit.next = range.end;
   if (range.end == Place{}) ++visit.passes_ended;

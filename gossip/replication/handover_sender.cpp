@@ -152,10 +152,10 @@ void HandoverSender::begin_walk() {
   std::erase_if(gone, [&](const auto& member) { return includes_value(members, member); });
   // A member that joins only takes keys from the others, so nothing moves until it asks for its share.
   if (!members.empty() && (!needy.empty() || !gone.empty())) {
-    Walk walk{
-        .before = {settled_, store_.self(), options_.copies},
-        .after = {members, store_.self(), options_.copies},
-        .keeps_idle_values = ownership_.is_draining() && options_.saves_store && replica_.has_evicted()};
+    Walk walk{.before = {settled_, store_.self(), options_.copies},
+              .after = {members, store_.self(), options_.copies},
+              .keeps_idle_values = ownership_.is_draining() && options_.saves_store && replica_.has_evicted(),
+              .replaces_all = gone.size() == settled_.size()};
     Members gaining = members;
     std::erase_if(gaining, [&](const auto& member) {
       return includes_value(settled_, member) && !includes_value(needy, member.origin);
@@ -208,7 +208,10 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   const bool may_be_last = ownership_.is_draining() && value.block->use().read && !comes_back;
   if (!may_be_last && !walk_->affected.empty() && std::ranges::none_of(walk_->affected, owns)) return;
   const std::vector<Origin> before = walk_->before.ranked(hash, options_.copies);
-  const bool was_own = includes_value(before, store_.self()) && !is_copy_from_start(value, walk_->before);
+  // The switch to zones follows the hand-over of the last old node at once, so `before` misses its values.
+  const bool was_handed = walk_->replaces_all && !value.is_copy;
+  const bool was_own =
+      (includes_value(before, store_.self()) || was_handed) && !is_copy_from_start(value, walk_->before);
   const Item item{.meta = value.meta,
                   .bytes = value.block->footprint(),
                   .band = static_cast<std::uint8_t>(value.band),

@@ -70,6 +70,7 @@ class HandoverSender : Component {
     /// preserve the values that were not used recently, so this node offers them only as extra copies, which
     /// displace no entry of a neighbour. Before the first eviction, all values are treated as in use.
     bool keeps_idle_values = false;
+    bool replaces_all = false;  // No member of `before` is unchanged, as when zones take effect.
     /// The owners as seen by each member that joined, left or needs its share. A key that none of those
     /// members owns needs no offer. Empty if there are too many members for this test to save time.
     std::vector<crdt::Owners> affected = {};
