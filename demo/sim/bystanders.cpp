@@ -63,7 +63,7 @@ void Bystanders::use() {
   const std::string key = Faults::bystander_key(random_.below(faults_.bystanders));
   if (!callers_.may_call(node)) return;
   if (watches_.contains(world_.hash(key))) return static_cast<void>(world_.get(node, key));
-  confirm(node, key, world_.set(node, key, faults_.max_ttl));
+  confirm(node, key, world_.set(node, key, world_.spec(node).store.max_ttl));
 }
 
 void Bystanders::confirm(NodeId node, const std::string& key, const Stamp& set) {

@@ -11,7 +11,8 @@ NodeSpec follower_of(const NodeSpec& member, unsigned i) {
           .seeds = member.seeds,
           .store = member.store,
           .follows = true,
-          .preferred_member = member.address};
+          .preferred_member = member.address,
+          .zone = member.zone};
 }
 
 std::vector<NodeSpec> node_specs(const Faults& f) {

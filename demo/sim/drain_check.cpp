@@ -14,12 +14,18 @@ bool is_served_at(World& world, NodeId node, const crdt::Meta& meta) {
 /// Returns the records of the keys that `node` owns, if its region divides them.
 std::vector<crdt::Meta> owned_by(World& world, NodeId node, const Faults& faults) {
   const std::vector<Origin> origins = world.engine(node).owners();
+  const bool has_old_member = std::ranges::any_of(world.members_up(), [&](NodeId each) {
+    return world.region(each) == world.region(node) &&
+           world.spec(each).protocol < gossip::protocol_version_of_zones;
+  });
   std::vector<crdt::Owners::Member> members;
   for (NodeId each = 0; each < world.size(); ++each) {
     crdt::Store& store = world.store(each);
     if (std::ranges::find(origins, store.self()) == origins.end()) continue;
     const std::uint64_t identity = faults.same_names ? 0 : world.spec(each).identity;
-    members.push_back({store.self(), gossip::capacity_of(store.options()), identity});
+    const std::string& zone = world.spec(each).zone;
+    members.push_back({store.self(), gossip::capacity_of(store.options()), identity,
+                       zone.empty() || has_old_member ? 0 : crdt::hash_content(zone)});
   }
   const crdt::Owners owners{members, world.store(node).self(), faults.copies};
   std::vector<crdt::Meta> owned;

@@ -148,6 +148,20 @@ void add_followers(Faults& f) {
   f.strandings = r.pick({0u, 3u, 10u});
 }
 
+/// Gives most seeds with two copies zones, and one seed in six deploys that change `max_ttl`. The draws have a
+/// source of their own, so `zones=0,deploys=0` is the run without them.
+void add_outages(Faults& f) {
+  Random r{f.seed ^ 0x2035e5};
+  if (r.chance(f.copies == 2 ? 900 : 250) && f.nodes > f.regions) {
+    f.zones = r.pick({2u, 3u});
+    f.zone_losses = r.pick({0u, 2u, 4u});
+  }
+  if (!r.chance(200) || f.protocol_5 + f.protocol_6 + f.protocol_7 + f.protocol_8 != 0) return;
+  f.long_ttl = f.max_ttl * r.pick({2, 10});
+  f.begins_long = r.chance(500);
+  f.deploys = (f.nodes + f.followers) * r.pick({3u, 6u});
+}
+
 }  // namespace
 
 Faults Faults::swarm(std::uint64_t seed) {
@@ -195,6 +209,7 @@ Faults Faults::swarm(std::uint64_t seed) {
   if (seed % 7 == 4) {  // A rolling upgrade through several releases.
     for (unsigned* const nodes : {&f.protocol_6, &f.protocol_7, &f.protocol_8}) *nodes = r.pick({0U, 1U, 1U});
   }
+  add_outages(f);
   return f;
 }
 
@@ -230,6 +245,9 @@ constexpr Knob knob(const char* name, std::int64_t least = 0) {
 constexpr std::array all_knobs{
     knob<&Faults::followers>("followers"),
     knob<&Faults::bystanders>("bystanders"),
+    knob<&Faults::deploys>("deploys"),
+    knob<&Faults::zone_losses>("zone_losses"),
+    knob<&Faults::zones>("zones"),
     knob<&Faults::isolations>("isolations"),
     knob<&Faults::strandings>("strandings"),
     knob<&Faults::link_cuts>("link_cuts"),
@@ -362,6 +380,11 @@ std::string Faults::describe() const {
   add("nodes of protocol 6", protocol_6);
   add("nodes of protocol 7", protocol_7);
   add("nodes of protocol 8", protocol_8);
+  add("zones", zones);
+  add("zone losses/min", zone_losses);
+  add("long max_ttl ms", long_ttl.count());
+  add("begins with the long max_ttl", begins_long);
+  add("deploys/min", deploys);
   add("followers", followers);
   add("isolations/min", isolations);
   add("strandings/min", strandings);

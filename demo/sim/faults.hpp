@@ -37,6 +37,10 @@ struct Faults {
   Ms stub_age_min{0};
   std::size_t reserve_bytes = 0;  ///< Of each node, beyond its capacity.
   Ms max_ttl{60'000};
+  /// If not 0, deploys move `max_ttl` between its value and this longer one, back and forth.
+  Ms long_ttl{0};
+  bool begins_long = false;  ///< The cluster begins with `long_ttl`.
+  unsigned zones = 0;        ///< The members of a region are dealt out to this many zones.
   Ms max_drift{500};
   Ms gossip_interval{1'000};
 
@@ -75,14 +79,16 @@ struct Faults {
   unsigned crashes = 0, leaves = 0, pauses = 0, slow_readers = 0, clock_changes = 0;
   /// The clocks of one node, of several or of all step for a moment or a minute, and back.
   unsigned blips = 0;
-  unsigned freezes = 0;     ///< A machine and its clocks stand still. The system clock is corrected later.
-  unsigned drains = 0;      ///< A node drains, serves for a while, and then leaves and restarts.
-  unsigned detours = 0;     ///< One direction is slow for a while: what goes by other nodes overtakes it.
-  unsigned floods = 0;      ///< A node writes many keys at once, which press values and stubs out.
-  unsigned snapshots = 0;   ///< This many of the first nodes save a snapshot when they leave.
-  unsigned shutdowns = 0;   ///< All nodes leave at about the same time, and then restart.
-  unsigned isolations = 0;  ///< A follower is cut off from all members, sometimes for long.
-  unsigned strandings = 0;  ///< A member is cut off from the other members, and soon from the followers too.
+  unsigned freezes = 0;      ///< A machine and its clocks stand still. The system clock is corrected later.
+  unsigned drains = 0;       ///< A node drains, serves for a while, and then leaves and restarts.
+  unsigned detours = 0;      ///< One direction is slow for a while: what goes by other nodes overtakes it.
+  unsigned floods = 0;       ///< A node writes many keys at once, which press values and stubs out.
+  unsigned snapshots = 0;    ///< This many of the first nodes save a snapshot when they leave.
+  unsigned shutdowns = 0;    ///< All nodes leave at about the same time, and then restart.
+  unsigned isolations = 0;   ///< A follower is cut off from all members, sometimes for long.
+  unsigned strandings = 0;   ///< A member is cut off from the other members, and soon from the followers too.
+  unsigned zone_losses = 0;  ///< All nodes of a zone crash at once, and then restart.
+  unsigned deploys = 0;      ///< A node restarts with the next options on the way to the other `max_ttl`.
   Ms cut_max{8'000};
   Ms down_max{5'000};
   Ms pause_max{3'000};

@@ -104,7 +104,7 @@ void FollowerWrites::delivering(NodeId to, NodeId from, const gossip::Received* 
 void FollowerWrites::sending(NodeId from, NodeId to, const Frame& frame) {
   if (!world_.follows(from) && (!errand_ || from != errand_->member || to != errand_->follower)) return;
   const crdt::StoreOptions& options = world_.store(from).options();
-  const auto sent = message_in(frame, {options.max_ttl, options.hash_seed});
+  const auto sent = message_in(frame, {options.longest_ttl(), options.hash_seed});
   if (!sent) return;
   if (world_.follows(from)) return note_sent(from, &*sent);
   // A small store may forget a record at once, so the answer is the only sure sign of it.

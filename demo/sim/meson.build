@@ -35,6 +35,7 @@ sim_sources = files(
   'mute_checker.cpp',
   'nemesis.cpp',
   'network.cpp',
+  'outage_check.cpp',
   'outlier_checker.cpp',
   'plan.cpp',
   'pooled_lru.cpp',

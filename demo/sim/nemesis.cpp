@@ -23,6 +23,8 @@ const std::vector<Nemesis::Kind> Nemesis::kinds{
      [](Nemesis& n) { n.isolate_follower(); }},
     {"strandings of members", &Faults::strandings, Target::follower_links,
      [](Nemesis& n) { n.strand_member(); }},
+    {"zone losses", &Faults::zone_losses, Target::zone, [](Nemesis& n) { n.lose_zone(); }},
+    {"deploys", &Faults::deploys, Target::cluster, [](Nemesis& n) { n.deploy_to_next_node(); }},
 };
 
 Nemesis::Nemesis(World& world, const Faults& faults, std::uint64_t seed)
@@ -44,6 +46,7 @@ void Nemesis::run() {
 void Nemesis::next(std::size_t kind) {
   const unsigned per_minute = faults_.*kinds[kind].per_minute;
   const Target target = kinds[kind].target;
+  if (target == Target::zone && faults_.zones == 0) return;
   if (per_minute == 0 || (target == Target::region && faults_.regions <= 1)) return;
   if (target == Target::follower_links && nodes() == world_.size()) return;
   std::uint64_t mean = 60'000'000 / per_minute;
@@ -153,6 +156,35 @@ void Nemesis::shut_down_all() {
   const Ms spread = random_.pick({Ms{1}, Ms{500}, Ms{3'000}});
   for (NodeId node = 0; node < world_.size(); ++node)
     timers_.after(up_to(spread), [this, node] { stop(node, true); });
+}
+
+void Nemesis::lose_zone() {
+  const NodeSpec lost = world_.spec(any_member());
+  for (NodeId node = 0; node < nodes(); ++node) {
+    if (world_.spec(node).region == lost.region && world_.spec(node).zone == lost.zone) stop(node, false);
+  }
+}
+
+/// The first deploy sets `other_max_ttl`, and each later one swaps the two values. A deploy begins only when
+/// the previous one has reached every node, as the manual requires.
+void Nemesis::deploy_to_next_node() {
+  std::vector<NodeId> left;
+  for (NodeId node = 0; node < nodes(); ++node) {
+    if (world_.awaits_deploy(node)) left.push_back(node);
+  }
+  if (!left.empty()) {
+    const NodeId node = left[random_.below(left.size())];
+    return stop(node, random_.chance(800));
+  }
+  for (NodeId node = 0; node < nodes(); ++node) {
+    NodeSpec spec = world_.spec(node);
+    Ms &own = spec.store.max_ttl, &other = spec.store.other_max_ttl;
+    if (other != Ms{0}) std::swap(own, other);
+    other = own == faults_.max_ttl ? faults_.long_ttl : faults_.max_ttl;
+    world_.deploy(node, std::move(spec));
+  }
+  const crdt::StoreOptions& old = world_.spec(0).store;
+  world_.happened(old.other_max_ttl == Ms{0} ? "a deploy sets other_max_ttl" : "a deploy changes max_ttl");
 }
 
 void Nemesis::set_clock(NodeId node) {

@@ -21,8 +21,8 @@ class Nemesis {
   [[nodiscard]] const Tally& tally() const { return tally_; }
 
  private:
-  /// What a fault strikes. The last two need several regions, and followers.
-  enum class Target { node, cluster, region, follower_links };
+  /// What a fault strikes. The last three need zones, several regions, and followers.
+  enum class Target { node, cluster, zone, region, follower_links };
   struct Kind {
     const char* name;
     unsigned Faults::*per_minute;
@@ -39,6 +39,8 @@ class Nemesis {
   void cut_region();
   void stop(NodeId node, bool politely);
   void shut_down_all();
+  void lose_zone();
+  void deploy_to_next_node();
   void drain_and_stop(NodeId node);
   void set_clock(NodeId node);
   void step_and_back();

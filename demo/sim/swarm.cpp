@@ -20,6 +20,7 @@
 #include "demo/sim/follower_check.hpp"
 #include "demo/sim/freeze_check.hpp"
 #include "demo/sim/late_joiner.hpp"
+#include "demo/sim/outage_check.hpp"
 #include "demo/sim/room_check.hpp"
 #include "demo/sim/use_check.hpp"
 
@@ -278,7 +279,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   Cluster cluster{faults, options.transcript};
   if (options.recorder) options.recorder->watch(cluster.world());
   bool keeps_flapping = false;
-  CheckOutcome calls, room, database, use;
+  CheckOutcome calls, room, database, use, zone, long_cut;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
@@ -299,17 +300,21 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     if (faults.seed % 2 == 0) use = check_use(faults.seed, options.transcript);
     database = check_database(faults.seed, options.transcript);
     if (faults.seed % 8 == 3) room = check_room(faults, options.transcript);
+    if (faults.seed % 4 == 1) zone = check_zone_loss(faults.seed, options.transcript);
+    if (faults.seed % 8 == 6) long_cut = check_long_cut(faults.seed, options.transcript);
     outcome.ok = true;
   } catch (const Violation& violation) {
     outcome.problem = violation.what();
   }
-  outcome.transcript ^=
-      cluster.transcript_hash() ^ calls.transcript ^ room.transcript ^ database.transcript ^ use.transcript;
+  outcome.transcript ^= cluster.transcript_hash() ^ calls.transcript ^ room.transcript ^ database.transcript ^
+                        use.transcript ^ zone.transcript ^ long_cut.transcript;
   outcome.tally = tally_of(cluster);
   outcome.tally.emplace_back("atomic calls checked", calls.checked);
   outcome.tally.emplace_back("uses of kept keys checked in full regions", use.checked);
   outcome.tally.emplace_back("keys checked in regions with room", room.checked);
   outcome.tally.emplace_back("old rows checked against their erases", database.checked);
+  outcome.tally.emplace_back("sessions checked after the loss of a zone", zone.checked);
+  outcome.tally.emplace_back("sessions checked after a long cut", long_cut.checked);
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }

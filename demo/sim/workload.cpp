@@ -69,7 +69,9 @@ void MixedLoad::operate(NodeId node) {
   const std::string k = key();
   if (is(f.sets)) {
     const std::size_t bytes = draw_bytes(random_);
-    return static_cast<void>(world_.set(node, k, random_.pick(f.ttls), bytes));
+    const Ms ttl = random_.pick(f.ttls);
+    return static_cast<void>(
+        world_.set(node, k, ttl == f.max_ttl ? world_.spec(node).store.max_ttl : ttl, bytes));
   }
   if (is(f.erases)) return world_.erase(node, k);
   if (is(f.gets)) return read(node, k);

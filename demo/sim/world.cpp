@@ -112,10 +112,12 @@ void World::check_clock(NodeId id) {
 
 void World::start(NodeId id) {
   Node& node = *nodes_[id];
+  if (node.next_spec) node.spec = *std::exchange(node.next_spec, std::nullopt);
   const auto origin = static_cast<Origin>(random_.next() | 1);
   node.spec.store.placement_secret = static_cast<std::uint64_t>(origin);
   Options of_calls{.max_ttl = node.spec.store.max_ttl, .region = node.spec.region};
   of_calls.reach = static_cast<Reach>(options_.reach);
+  of_calls.other_max_ttl = node.spec.store.other_max_ttl;
   of_calls.follow = node.spec.follows;
   of_calls.serve_followers = node.spec.serves_followers;
   node.process = std::make_unique<Process>(*this, id, of_calls, origin, ++last_process_ << 32,
@@ -123,6 +125,7 @@ void World::start(NodeId id) {
   gossip::EngineOptions options;
   options.cluster = cluster_name;
   options.region = node.spec.region;
+  options.zone = node.spec.zone;
   options.name = node.spec.name;
   if (node.spec.dialable)
     options.advertise = node.spec.advertise.empty() ? node.spec.address : node.spec.advertise;

@@ -37,6 +37,7 @@ struct NodeSpec {
   bool saves_snapshots = false;  ///< The node saves a snapshot when it leaves, and starts from it.
   bool serves_followers = false, follows = false;
   std::string preferred_member = {};
+  std::string zone = {};
 };
 
 /// Store options that hold so many entries and so many stubs, whatever they weigh.
@@ -159,6 +160,9 @@ class World : private Hosts {
   // -- Faults ----------------------------------------------------------------------------------------
   /// Starts a node with a new origin. Its store is empty, unless it has a snapshot.
   void start(NodeId node);
+  /// Gives the node other options from its next start on. Its region, address and role must stay.
+  void deploy(NodeId node, NodeSpec spec) { nodes_[node]->next_spec = std::move(spec); }
+  [[nodiscard]] bool awaits_deploy(NodeId node) const { return nodes_[node]->next_spec.has_value(); }
   void crash(NodeId node, bool peers_learn = true);
   /// Makes the node give up its share of the keys. It goes on running.
   void begin_drain(NodeId node);
@@ -278,6 +282,7 @@ class World : private Hosts {
   };
   struct Node {
     NodeSpec spec;
+    std::optional<NodeSpec> next_spec;
     std::size_t region = 0;
     std::uint32_t incarnation = 0;
     bool leaving = false;

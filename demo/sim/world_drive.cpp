@@ -62,7 +62,7 @@ void World::receive(NodeId id, NodeId from, LinkId link, const Frame& sent_frame
   std::optional<gossip::Decoded> decoded;
   const bool is_read = std::ranges::any_of(watchers_, [](const Watcher* w) { return w->reads_all(); });
   if (is_read || follows(id) || follows(from) || gossip::carries_registers(payload))
-    decoded = gossip::decode(payload, {node.spec.store.max_ttl, hash_seed_});
+    decoded = gossip::decode(payload, {node.spec.store.longest_ttl(), hash_seed_});
   const auto* received = decoded ? std::get_if<gossip::Received>(&*decoded) : nullptr;
   const bool has_records = received && std::holds_alternative<gossip::ReceivedRecords>(*received);
   if (records_lost_ != 0 && has_records && random_.chance(records_lost_)) return;

@@ -7,7 +7,7 @@ namespace geolru::sim {
 void World::set_entry(NodeId id, const std::string& key, Ms ttl, std::size_t bytes,
                       const crdt::EntryOptions& entry) {
   const std::uint64_t write = ++last_write_;
-  const crdt::EntryPlan plan{entry, Ms::zero(), ttl, spec(id).store.max_ttl};
+  const crdt::EntryPlan plan{entry, Ms::zero(), ttl, spec(id).store.longest_ttl()};
   const auto written = store(id).set(key, value(write, bytes, {}), ttl, wall(id), entry);
   note_write(id,
              {.key = key,
@@ -52,7 +52,7 @@ Frame World::as_heard(NodeId to, NodeId from, const Frame& frame) const {
   const std::uint32_t protocol = std::min(spec(to).protocol, spec(from).protocol);
   if (protocol == gossip::protocol_version) return frame;
   if (gossip::carries_registers(payload_of(frame))) return frame;
-  auto message = message_in(frame, {spec(to).store.max_ttl, hash_seed_});
+  auto message = message_in(frame, {spec(to).store.longest_ttl(), hash_seed_});
   auto* const hello = message ? std::get_if<gossip::Hello>(&*message) : nullptr;
   if (hello == nullptr) return frame;
   hello->version = std::max(protocol, hello->version_lowest);

@@ -31,7 +31,7 @@ Faults swarm_for(std::uint64_t seed, Us time) {
 /// Returns a seed's cluster of members alone. The seeds that the tests below name showed their faults in that.
 Faults members_of(std::uint64_t seed) {
   Faults faults = Faults::swarm(seed);
-  turn(faults, "followers=0,bystanders=0");
+  turn(faults, "followers=0,bystanders=0,zones=0,deploys=0");
   return faults;
 }
 
@@ -65,7 +65,9 @@ TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
 }
 
 TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim]") {
-  const Outcome outcome = run(Faults::swarm(172));
+  Faults faults = Faults::swarm(172);
+  turn(faults, "zones=0,deploys=0");
+  const Outcome outcome = run(faults);
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
