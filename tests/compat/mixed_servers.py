@@ -1,6 +1,7 @@
 """Servers of a release and of today's build share their data, atomic calls and snapshots."""
 import concurrent.futures
 import contextlib
+import itertools
 
 from command_lines import for_each_release
 from harness import eventually, expect
@@ -85,9 +86,10 @@ def _(world, release):
         expect(500 < client("TTL", "hash") <= 1001, "the hash has lost its TTL")
 
 
-def join(starter, others):
+def join(starter, others, *flags):
     """Starts a server in the region of `others`, and returns it once all are linked and warm."""
-    server = starter.start(*IN_REGION, *(word for each in others for word in ("--seed", each.node_address())))
+    seeds = [word for each in others for word in ("--seed", each.node_address())]
+    server = starter.start(*IN_REGION, *seeds, *flags)
     for each in (*others, server):
         each.wait_for_links(len(others))
         with contextlib.closing(each.connect(3)) as client:
@@ -159,3 +161,39 @@ def _(world, release):
                 for replies in race([server.connect() for server in region], *command):
                     expect(sorted(replies, key=str) == sorted([2 * step - 1, 2 * step], key=str),
                            f"in step {step}, {command[0]} gave {replies}")
+
+
+@for_each_release("server: an upgrade from {} that adds zones keeps the keys in use", WITH_ATOMIC_CALLS[1:])
+def _(world, release):
+    sessions, pages = [f"session-{number}" for number in range(300)], itertools.count()
+
+    def restart(starter, index, *flags):
+        if region[index]:
+            region[index].stop()
+        others = [each for each in region[:index] + region[index + 1:] if each]
+        flags += "--name", f"n{index}", "--capacity", "2MiB", "--copies", "2"
+        region[index] = join(starter, others, *flags)
+
+    def write_pages(count):
+        region[0].connect().pipeline([["SET", f"page-{next(pages)}", "p" * 2000] for _ in range(count)])
+
+    def expect_sessions(server, when):
+        lost = server.connect()("MGET", *sessions).count(None)
+        expect(lost == 0, f"{lost} sessions are lost {when}")
+
+    with both_versions(world, release) as (released, today):
+        region = [None] * 4
+        for index in range(4):
+            restart(released, index)
+        write_pages(4000)
+        region[0].connect().pipeline([["SET", key, "s" * 200] for key in sessions])
+        for index in range(4):
+            restart(today, index, "--zone", "ab"[index // 2], "--other-max-ttl", "30d")
+            write_pages(100)
+            expect_sessions(region[0], f"in step {index}")
+        for _ in range(12):  # The members that do not own a session evict it.
+            write_pages(150)
+            expect_sessions(region[0], "among new pages")
+        for server in region[:2]:
+            server.kill()
+        expect_sessions(region[2], "with their zone")

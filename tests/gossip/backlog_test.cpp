@@ -129,6 +129,62 @@ TEST_CASE_METHOD(Cluster, "backlog: nodes that start behind a cut keep stubs for
   CHECK(reserve_of(second) == 0);
 }
 
+TEST_CASE_METHOD(Cluster, "backlog: a node that starts late in a cut keeps stubs for the absent region",
+                 "[backlog]") {
+  const bool has_neighbour = GENERATE(true, false);
+  Node& healthy = wires.add(in_region("a"));
+  Node& old = wires.add(joining({&healthy}, small("b")));
+  write_values(healthy);
+  wires.cut(healthy, old);
+  run(6min);
+  Node& young = wires.add(joining({has_neighbour ? &old : &healthy}, small("b")));
+  wires.cut(healthy, young);
+  run(3s);
+  wires.act(old, [](Engine& engine, Now now) { engine.leave(now); });
+  erase_many(young);
+  run(6min);
+  CHECK(young.engine->staleness(wires.now(young)).contains("a") == has_neighbour);
+  CHECK(young.store->stats().stubs >= 3'000);
+}
+
+TEST_CASE_METHOD(Cluster, "backlog: a low reserve is reported before a cut costs values, and until it ends",
+                 "[backlog]") {
+  Node& healthy = wires.add(in_region("a"));
+  Setup of_away = small("b", 240'000);
+  of_away.store.stub_slots = 20'000;  // An overflow then frees more than a quarter of the reserve.
+  of_away.store.capacity_bytes = 8 << 20;
+  Node& away = wires.add(joining({&healthy}, of_away));
+  const auto is_low = [&] {
+    return std::ranges::count(away.engine->health(wires.now(away)).problems, "reserve_low", &Problem::code) ==
+           1;
+  };
+  const auto erase_for_a_second = [&] {
+    at_once(away, 100, [&](int) { away.store->erase(std::to_string(erased++), wires.wall(away)); });
+    run(1s);
+  };
+  run(3s);
+  CHECK(away.engine->cut_tolerance() == limits::ttl_max);
+  for (int i = 0; i < 300; ++i) erase_for_a_second();
+  const Ms tolerance = away.engine->cut_tolerance();
+  wires.cut(healthy, away);
+  const SteadyMs began = wires.steady;
+  const Hlc cut_at = Hlc::at(wires.wall(away));
+  const auto costs_values = [&] {
+    return crdt::find_stamp(away.store->gc_horizons(), away.origin()) > cut_at;
+  };
+  while (!is_low() && !costs_values()) erase_for_a_second();
+  CHECK_FALSE(costs_values());
+  CHECK(reserve_of(away) >= 180'000);
+  CHECK(away.logged("three quarters of reserve_bytes"));
+  while (!costs_values()) erase_for_a_second();
+  // A stub beyond `stub_slots` is charged 24 bytes, and the estimate assumes 18.
+  CHECK(std::chrono::abs(wires.steady - began - tolerance * 18 / 24) < tolerance / 10);
+  for (int i = 0; i < 30; ++i, erase_for_a_second()) CHECK(is_low());
+  wires.heal();
+  run(30s);
+  CHECK_FALSE(is_low());
+}
+
 TEST_CASE_METHOD(Cluster, "backlog: groups that start behind a balancer keep stubs until they have met",
                  "[backlog]") {
   const Address balancer = "10.1.1.1:7400";

@@ -66,18 +66,19 @@ TEST_CASE("health: without a link a node is ready after connect_timeout", "[heal
   CHECK_FALSE(health_of(wires, node).caught_up);
 }
 
-TEST_CASE("health: a refusal for another max_ttl is a problem on both sides, and advises clear()",
+TEST_CASE("health: a refusal for another max_ttl or max_drift is a problem on both sides, with its remedy",
           "[health]") {
   Wires wires;
   auto& old_node = wires.add();
   Setup setup = joining({&old_node});
-  setup.store.max_ttl = 2 * hour;
+  const std::string remedy = GENERATE("set other_max_ttl", "call clear()");
+  (remedy == "call clear()" ? setup.store.max_drift : setup.store.max_ttl) *= 2;
   auto& new_node = wires.add(setup);
   wires.run(1s);
   for (const auto* node : {&old_node, &new_node}) {
     REQUIRE(codes_of(wires, *node) == Codes{"refused"});
-    CHECK_THAT(health_of(wires, *node).problems[0].text, Catch::Matchers::ContainsSubstring("call clear()"));
-    CHECK(node->logged("call clear()"));
+    CHECK_THAT(health_of(wires, *node).problems[0].text, Catch::Matchers::ContainsSubstring(remedy));
+    CHECK(node->logged(remedy));
   }
 }
 

@@ -218,9 +218,27 @@ TEST_CASE("snapshot: one that does not suit the cache is refused with the reason
   CHECK_THROWS_WITH(refusal(same, saved_at + 10min + 1ms), ContainsSubstring("too old"));
   CHECK_NOTHROW(refusal(same, saved_at - 400ms));
   CHECK_THROWS_WITH(refusal(same, saved_at - 600ms), ContainsSubstring("from the future"));
-  CHECK_THROWS_WITH(refusal([](auto& o) { o.max_ttl = 48h; }, saved_at), ContainsSubstring("max_ttl"));
+  CHECK_THROWS_WITH(refusal([](auto& o) { o.max_ttl = 12h; }, saved_at), ContainsSubstring("max_ttl"));
   CHECK_THROWS_WITH(refusal([](auto& o) { o.max_drift = 1s; }, saved_at), ContainsSubstring("max_drift"));
   CHECK_THROWS_WITH(refusal([](auto& o) { o.replicated = false; }, saved_at), ContainsSubstring("is local"));
+}
+
+TEST_CASE("snapshot: it needs the longer max_ttl only if it has a record that does", "[snapshot]") {
+  crdt::StoreOptions changing = snapshot_store(), raised = snapshot_store();
+  changing.other_max_ttl = raised.max_ttl = 48h;
+  const Ms ttl = GENERATE(24h, 25h);
+  crdt::Store store{changing, saver};
+  store.set("k", "v", ttl, saved_at);
+  const std::string file = snapshot_of(store);
+  for (const crdt::StoreOptions& options : {changing, raised, snapshot_store()}) {
+    crdt::Store restored{options, Origin{8}};
+    if (ttl > options.longest_ttl()) {
+      CHECK_THROWS_WITH(restore_from(file, restored), ContainsSubstring("max_ttl"));
+    } else {
+      static_cast<void>(restore_from(file, restored));
+      CHECK(restored.peek(restored.hash("k"))->meta.ttl_ms == ttl.count());
+    }
+  }
 }
 
 TEST_CASE("snapshot: a write after the restart wins, even if the clock is behind", "[snapshot]") {

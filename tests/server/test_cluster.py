@@ -310,3 +310,22 @@ def test_sigterm_waits_for_the_neighbours_to_take_the_keys_but_not_beyond_the_ti
     with staying.frozen():
         leaving.stop()
     assert "drain_timeout" in leaving.log()
+
+
+def test_both_values_of_max_ttl_mean_no_ttl_while_a_deploy_swaps_them(world):
+    flags = ["--listen", "127.0.0.1:0", "--fetch-timeout", "30s"]
+    old = world.start(*flags, "--max-ttl", "1h", "--other-max-ttl", "9h")
+    new = world.start(*flags, "--max-ttl", "9h", "--other-max-ttl", "1h", "--seed", old.node_address())
+    for server in (old, new):
+        server.wait_for_links(1)
+        server.wait_until_warm()
+    clients = old.connect(), new.connect()
+    for number in range(16):  # Each server decides some of the keys.
+        writer, reader = clients[number % 2], clients[1 - number % 2]
+        key = f"key:{number}"
+        assert [writer("INCR", key), reader("INCR", key), reader("TTL", key)] == [1, 2, -1]
+        assert [writer("EXPIRE", key, 3600), reader("INCR", key)] == [1, 3]
+        assert 3000 < reader("TTL", key) <= 3600
+        assert [clients[1]("EXPIRE", key, 20000), clients[0]("INCR", key)] == [1, 4]
+        assert 19000 < clients[0]("TTL", key) <= 20000
+        assert [writer("PERSIST", key), reader("TTL", key)] == [1, -1]

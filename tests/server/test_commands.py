@@ -24,6 +24,19 @@ def test_no_key_outlives_max_ttl(world):
     eventually(lambda: client("MGET", "a", "b") == [None, None])
 
 
+def test_a_ttl_that_is_cut_counts_and_is_logged_once(world):
+    server = world.start("--max-ttl", "1h", "--http", "any")
+    client = server.connect()
+    client.pipeline([["SET", "a", 1], ["SET", "a", 1, "EX", 3600], ["PERSIST", "a"]])
+    assert server.metric("ttls_cut_total") == 0
+    for command in (["SET", "a", 1, "EX", 3601], ["EXPIRE", "a", 7200], ["EXPIREAT", "a", 2**33]):
+        client(*command)
+        assert 3000 < client("TTL", "a") <= 3600
+    assert server.metric("ttls_cut_total") == 3
+    eventually(lambda: "other_max_ttl" in server.log())
+    assert server.log().count("is cut to max_ttl") == 1
+
+
 def test_the_default_ttl_applies_to_keys_without_one(world):
     client = world.start("--ttl", "1h").connect()
     client("SET", "a", 1)

@@ -196,6 +196,9 @@ inline std::vector<Message> all() {
       Digest{.request = Request::report},
       Digest{.begins = 1, .testimony = {true, 3, Ms{90'000}, {origin(2), origin(9)}, {origin(4)}}},
       Members{.members = {{.origin = origin(3), .stamp = hlc(1), .left = true, .returns = true}}},
+      Hello{.max_ttl = Ms{1}, .origin = origin(1), .zone = "eu-west-1a", .other_max_ttl = Ms{2}},
+      Members{.members = {{.origin = origin(4), .stamp = hlc(1), .zone = "eu-west-1a"}}},
+      Digest{.absent = {{"ap", WallMs{Ms{1'600'000'000'000}}}, {"us-east", WallMs{}}}},
       plain_records(5),
       plain_records(1),
       mixed_records(),
@@ -422,7 +425,7 @@ class Text {
     line("hello", m.version, m.max_ttl.count(), m.max_drift.count(), n(m.origin), n(m.wall));
     line(m.cluster, '|', m.region, '|', m.name, '|', m.address, '|', m.seen_as);
     line(m.member_stamp.raw, m.lifetime.count(), n(m.began), m.origins_hash, m.version_lowest, m.capacity);
-    line(m.identity, m.compresses);
+    line(m.identity, m.compresses, m.zone, m.other_max_ttl.count());
   }
   void add(const Goodbye& m) { line("goodbye", m.leaving, m.reason); }
   void add(const Members& m) {
@@ -430,7 +433,7 @@ class Text {
     for (const Member& one : m.members) {
       line(n(one.origin), one.stamp.raw, one.lifetime.count(), one.left, one.returns, n(one.began));
       if (one.never_wrote || one.serves) line(one.never_wrote, one.serves);
-      line(one.region, '|', one.name, '|', one.address, '|', one.capacity);
+      line(one.region, '|', one.name, '|', one.address, '|', one.capacity, one.zone);
     }
   }
   void add(const Digest& m) {
@@ -439,6 +442,7 @@ class Text {
     line(m.testimony.is_unconfirmed, m.testimony.revision, m.testimony.witnessed.count());
     for (const Origin run : m.testimony.awaited) line("awaited", n(run));
     for (const Origin run : m.testimony.included) line("included", n(run));
+    for (const auto& [region, acknowledged] : m.absent) line("absent", region, n(acknowledged));
     add(m.resume_token);
     for (const Hlc known : m.known) line(known.raw);
     for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons}) {
