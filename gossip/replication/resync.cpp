@@ -108,7 +108,7 @@ void Resync::log_dropped(Now now, std::uint64_t values) {
   outbox_.log(now, Severity::warning, Topic::values_dropped, run_->peer_name, "dropped ", values,
               " values in a resync with ", Quoted{run_->peer_name}, " in ", Quoted{run_->peer_region},
               ": that node forgot writes before this node had them, so the values may be stale. Expect more "
-              "misses. If this recurs, check the links of that node or raise its capacity_bytes");
+              "misses. If this recurs, check the links of that node or raise its reserve_bytes");
 }
 
 void Resync::abandon() {
