@@ -4,7 +4,7 @@ groups:
   - name: geolru
     rules:
       - alert: GeolruProblem
-        expr: geolru_problem{code!~"catching_up|source_behind"} == 1
+        expr: geolru_problem{code!~"catching_up|source_behind|reserve_low"} == 1
         for: 1m
         labels:
           severity: warning
@@ -88,6 +88,15 @@ groups:
         annotations:
           summary: "Loaders of {{ $labels.instance }} or its neighbours take longer than load_wait"
           description: Several nodes then load the same key. Speed up the source, or raise load_wait.
+
+      - alert: GeolruReserveLow
+        expr: geolru_problem{code="reserve_low"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has used three quarters of its reserve for an absent peer"
+          description: Once the reserve is full, that peer drops values when it returns. End the cut, or write fewer new keys.
 
       - alert: GeolruSourceBehind
         expr: geolru_problem{code="source_behind"} == 1
