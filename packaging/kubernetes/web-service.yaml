@@ -1,5 +1,6 @@
-# The web service of demo/examples in one region: three members, which find each other by a headless service, and a
-# Deployment of followers. Scale the followers: they hold only what they read, and can come and go without losing entries.
+# The web service of demo/examples in one region: three members in three zones, which find each other by a headless
+# service, and a Deployment of followers. Scale the followers: they hold only what they read, and can come and go without
+# losing entries.
 #
 #   docker build -f packaging/kubernetes/Dockerfile -t registry.example/web-service:1 .
 #   kubectl create secret generic web-service --from-literal=secret="$(openssl rand -base64 32)"
@@ -35,13 +36,13 @@ spec:
       port: 80
       targetPort: http
 ---
-# Stands for a database server. SQLite needs all pods on the machine that has the file.
+# Stands for a database server. Pods in all zones share SQLite's file, so the volume needs working file locks.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: web-service-database
 spec:
-  accessModes: [ReadWriteOnce]
+  accessModes: [ReadWriteMany]
   resources:
     requests:
       storage: 1Gi
@@ -69,13 +70,13 @@ spec:
         runAsUser: 65534
         fsGroup: 65534
         fsGroupChangePolicy: OnRootMismatch  # keeps the snapshot's permissions
-      affinity:
-        podAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  serves: web-service
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels:
+              app: web-service
       containers:
         - name: web-service
           image: registry.example/web-service:1
@@ -100,6 +101,13 @@ spec:
               value: /cache/snapshot
             - name: GEOLRU_CAPACITY_BYTES
               value: 128MiB
+            # Since 1.35, Kubernetes copies this label from the node to the pod. docs/deployment.md covers older versions.
+            - name: GEOLRU_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            - name: GEOLRU_COPIES
+              value: "2"
             - name: GEOLRU_SERVE_FOLLOWERS
               value: "true"
           ports:
@@ -120,11 +128,11 @@ spec:
           resources:
             requests:
               cpu: 100m
-              memory: 384Mi
+              memory: 416Mi
             limits:
-              # 154 MiB for a cache of 128 MiB that several threads write to, up to 64 MiB of unsent bytes and 64 MiB
-              # of unacknowledged writes while peers are slow, and 100 MiB for the rest of the program.
-              memory: 384Mi
+              # 154 MiB for a cache of 128 MiB, 64 MiB of unsent bytes, the reserve of 64 MiB, 32 MiB to track the keys
+              # of followers, and 100 MiB for the rest of the program. Slow followers can take 512 MiB more.
+              memory: 928Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -167,13 +175,13 @@ spec:
         runAsNonRoot: true
         runAsUser: 65534
         fsGroup: 65534
-      affinity:
-        podAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  serves: web-service
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: web-service-follower
       containers:
         - name: web-service
           image: registry.example/web-service:1
@@ -189,6 +197,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: GEOLRU_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - name: GEOLRU_FOLLOW
               value: "true"
             - name: GEOLRU_FOLLOWER_BYTES
@@ -210,7 +222,9 @@ spec:
               cpu: 100m
               memory: 128Mi
             limits:
-              memory: 256Mi  # up to 128 MiB of calls may wait for a slow member
+              # 20 MiB for the cache, 128 MiB of calls that wait for a slow member, 80 MiB for the list of writes while
+              # there is no member, and 100 MiB for the rest of the program.
+              memory: 328Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
