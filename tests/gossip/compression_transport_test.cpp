@@ -190,7 +190,7 @@ TEST_CASE("compression: a bomb expands by a bounded amount in each turn of the l
   const transport::FileDescriptor peer{ends[0]};
   CountingOwner owner;
   transport::UvLoop loop;
-  const auto connection = transport::Connection::adopt(loop.get(), owner, transport::PlainLink{},
+  const auto connection = transport::Connection::adopt(loop.get(), owner, std::nullopt,
                                                        transport::FileDescriptor{ends[1]}, "127.0.0.1:1");
   REQUIRE(connection);
   connection->start(LinkId{1});

@@ -10,16 +10,16 @@ DECODE = "gossip/wire/decode.cpp"
 DERIVE = "PreSharedKey derive_key(std::string_view secret, std::string_view cluster) {\n"
 JUDGE = "    if (is_valid != 1 || !context.files_) return 0;\n"
 TRUST = "    X509_STORE_CTX_set_error(chain, X509_V_OK);\n"
-PLAIN = "  if (!tls_) return PlainLink{};\n"
+PLAIN = "  if (!tls_) return std::nullopt;\n"
 
 DEFENCES = [
     ("attack: a wrong secret", [(CONTEXT, DERIVE, DERIVE + '  secret = "the same";\n')],
      ["e2e security: a wrong secret", "transport tls: a node with another secret"]),
     ("attack: another cluster", [(CONTEXT, DERIVE, DERIVE + '  cluster = "the same";\n')],
      ["e2e security: a wrong secret", "transport tls: a node of another cluster"]),
-    ("attack: plain bytes at a TLS port", [(SHAKING, PLAIN, "  if (!tls_ || role == TlsRole::accepts) return PlainLink{};\n")],
+    ("attack: plain bytes at a TLS port", [(SHAKING, PLAIN, "  if (!tls_ || role == TlsRole::accepts) return std::nullopt;\n")],
      ["e2e security: a wrong secret", "transport tls: no secret against a secret", "transport tls: bytes that are no TLS"]),
-    ("attack: TLS at a plain port", [(SHAKING, PLAIN, "  if (!tls_ || role == TlsRole::dials) return PlainLink{};\n")],
+    ("attack: TLS at a plain port", [(SHAKING, PLAIN, "  if (!tls_ || role == TlsRole::dials) return std::nullopt;\n")],
      ["e2e security: a wrong secret", "transport tls: no secret against a secret"]),
     ("attack: a certificate that is not valid", [(CONTEXT, JUDGE, "    if (!context.files_) return 0;\n" + TRUST)],
      ["e2e security: a certificate that is expired"]),
@@ -40,7 +40,7 @@ DEFENCES = [
      ["e2e security: a node that dials openssl's server"]),
     ("attack: bytes that are changed on the way, or played again",
      [(SHAKING, "  return TlsLink{*tls_, role, tls_->spelling_for(remote)};\n",
-       "  return static_cast<void>(role), static_cast<void>(remote), PlainLink{};\n")],
+       "  return static_cast<void>(role), static_cast<void>(remote), std::nullopt;\n")],
      ["e2e tampering: a recorded connection", "e2e tampering: bytes flipped", "e2e tampering: a handshake whose bytes"]),
     ("attack: a handshake or greeting that never ends",
      [("gossip/session/sessions.cpp", "now.steady - link.session.opened_at() >= options_.connect_timeout",

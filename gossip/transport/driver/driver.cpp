@@ -320,7 +320,7 @@ void Driver::drop_all(const std::string& reason) {
 
 void Driver::accept(FileDescriptor socket, const Address& remote) {
   guarded([&] {
-    auto connection = Connection::adopt(loop_.get(), *this, make_byte_link(TlsRole::accepts, remote),
+    auto connection = Connection::adopt(loop_.get(), *this, make_tls_link(TlsRole::accepts, remote),
                                         std::move(socket), remote);
     if (!connection) return;
     LinkId link{};

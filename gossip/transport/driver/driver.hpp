@@ -114,7 +114,7 @@ class Driver final : private ConnectionOwner {
   void close_delivered(SteadyMs now);
 
   // TLS handshakes and their log lines, in driver_tls.cpp.
-  [[nodiscard]] ByteLink make_byte_link(TlsRole role, const Address& remote);
+  [[nodiscard]] std::optional<TlsLink> make_tls_link(TlsRole role, const Address& remote);
   void advance_handshakes(Now now);
   void count(TlsFailure failure) { ++tls_failures_[static_cast<std::size_t>(failure)]; }
   void warn(Topic topic, std::string_view subject, const Words& words);

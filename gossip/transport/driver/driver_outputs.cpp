@@ -52,7 +52,7 @@ void Driver::perform(Dial& dial) {
         Lost{dial.link, "it is beyond loopback, and this node has neither secrets nor TLS files"});
     return;
   }
-  auto connection = Connection::dial(loop_.get(), *this, make_byte_link(TlsRole::dials, dial.address),
+  auto connection = Connection::dial(loop_.get(), *this, make_tls_link(TlsRole::dials, dial.address),
                                      dial.link, dial.address, error);
   if (connection) {
     connections_.insert_or_assign(dial.link, std::move(connection));

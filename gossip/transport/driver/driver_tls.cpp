@@ -27,8 +27,8 @@ const char* disconnect_reason(TlsFailure failure) {
 
 }  // namespace
 
-ByteLink Driver::make_byte_link(TlsRole role, const Address& remote) {
-  if (!tls_) return PlainLink{};
+std::optional<TlsLink> Driver::make_tls_link(TlsRole role, const Address& remote) {
+  if (!tls_) return std::nullopt;
   return TlsLink{*tls_, role, tls_->spelling_for(remote)};
 }
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "gossip/core/address.hpp"
@@ -20,23 +19,23 @@ const char* reason_of(int error) { return error == UV_EOF ? "closed by the peer"
 
 void CloseConnection::operator()(Connection* connection) const { connection->close(); }
 
-ConnectionPtr Connection::make(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
+ConnectionPtr Connection::make(uv_loop_t* loop, ConnectionOwner& owner, std::optional<TlsLink> tls,
                                const Address& remote) {
-  std::unique_ptr<Connection> made{new Connection{owner, std::move(bytes), remote}};
+  std::unique_ptr<Connection> made{new Connection{owner, std::move(tls), remote}};
   check_uv(uv_tcp_init(loop, &made->tcp_), "uv_tcp_init");
   made->tcp_.data = made->connect_.data = made->write_.data = made.get();
   return ConnectionPtr{made.release()};
 }
 
-ConnectionPtr Connection::dial(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes, LinkId link,
-                               const Address& address, std::string& error) {
+ConnectionPtr Connection::dial(uv_loop_t* loop, ConnectionOwner& owner, std::optional<TlsLink> tls,
+                               LinkId link, const Address& address, std::string& error) {
   const auto parsed = parse_host_port(address);
   const auto numeric = parsed ? look_up(parsed->host, parsed->port, true) : Lookup{};
   if (numeric.addresses.empty() || parsed->host.empty() || parsed->port == 0) {
     error = "not an address that can be dialled";
     return nullptr;
   }
-  auto made = make(loop, owner, std::move(bytes), address);
+  auto made = make(loop, owner, std::move(tls), address);
   made->link_ = link;
   made->is_dialled_ = true;
   int result = 0;
@@ -50,9 +49,9 @@ ConnectionPtr Connection::dial(uv_loop_t* loop, ConnectionOwner& owner, ByteLink
   return nullptr;
 }
 
-ConnectionPtr Connection::adopt(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
+ConnectionPtr Connection::adopt(uv_loop_t* loop, ConnectionOwner& owner, std::optional<TlsLink> tls,
                                 FileDescriptor socket, const Address& remote) {
-  auto made = make(loop, owner, std::move(bytes), remote);
+  auto made = make(loop, owner, std::move(tls), remote);
   if (uv_tcp_open(&made->tcp_, socket.get()) < 0) return nullptr;
   static_cast<void>(socket.release());
   return made;
@@ -60,26 +59,19 @@ ConnectionPtr Connection::adopt(uv_loop_t* loop, ConnectionOwner& owner, ByteLin
 
 void Connection::start(LinkId link) {
   link_ = link;
-  const bool is_open = std::visit([](const auto& bytes) { return bytes.is_open(); }, bytes_);
-  state_ = is_open ? State::open : State::handshaking;
+  state_ = tls_ ? State::handshaking : State::open;
   // flush() already batches frames, so Nagle's algorithm would only delay replication.
   uv_tcp_nodelay(&tcp_, 1);
   uv_tcp_keepalive(&tcp_, 1, keepalive_s);
   uv_read_start(stream(), on_alloc, on_read);
-  if (!is_open && is_dialled_) owner_.handshake_due(*this);
-}
-
-bool Connection::has_received() const {
-  const auto* tls = std::get_if<TlsLink>(&bytes_);
-  return tls == nullptr || tls->was_fed();
+  if (tls_ && is_dialled_) owner_.handshake_due(*this);
 }
 
 std::optional<TlsProblem> Connection::advance_handshake() {
-  auto* tls = std::get_if<TlsLink>(&bytes_);
-  if (tls == nullptr || state_ != State::handshaking) return std::nullopt;
-  if (auto problem = tls->advance_handshake()) return problem;
+  if (!tls_ || state_ != State::handshaking) return std::nullopt;
+  if (auto problem = tls_->advance_handshake()) return problem;
   uv_read_start(stream(), on_alloc, on_read);
-  if (!tls->is_open()) return std::nullopt;
+  if (!tls_->is_open()) return std::nullopt;
   state_ = State::open;
   if (is_dialled_) owner_.connected(*this);
   deliver({});
@@ -126,21 +118,20 @@ void Connection::compress_batch() {
 
 WriteBuffers Connection::next_buffers() {
   compress_batch();
-  return std::visit([this](auto& bytes) { return bytes.next(queue_); }, bytes_);
+  return tls_ ? tls_->next(queue_) : queue_.peek();
 }
 
 /// Returns the bytes of frames that are now written. The frames of a compressed batch count at its end.
 std::size_t Connection::on_written(std::size_t wire_bytes) {
-  const std::size_t written =
-      std::visit([&](auto& bytes) { return bytes.on_written(queue_, wire_bytes); }, bytes_);
+  if (!tls_) queue_.consume(wire_bytes);
+  const std::size_t written = tls_ ? tls_->on_written(wire_bytes) : wire_bytes;
   unwritten_ -= written;
   if (batch_bytes_ == 0) return written;
   return unwritten_ == 0 ? std::exchange(batch_bytes_, 0) : 0;
 }
 
 bool Connection::has_output() const {
-  return !to_compress_.empty() ||
-         std::visit([this](const auto& bytes) { return bytes.has_output(queue_); }, bytes_);
+  return !to_compress_.empty() || (tls_ ? tls_->has_output(queue_) : !queue_.empty());
 }
 
 Connection::Flushed Connection::flush() {
@@ -227,7 +218,7 @@ void Connection::read(std::span<const std::byte> wire) {
   // The peer is not yet authenticated, so read no more until advance_handshake() has processed these bytes.
   if (state_ == State::handshaking) {
     uv_read_stop(stream());
-    std::get<TlsLink>(bytes_).feed(wire);
+    tls_->feed(wire);
     owner_.handshake_due(*this);
     return;
   }
@@ -247,7 +238,7 @@ void Connection::pause_reading() {
 }
 
 void Connection::deliver(std::span<const std::byte> wire) {
-  const auto opened = std::visit([&](auto& bytes) { return bytes.open(wire, owner_.open_buffer()); }, bytes_);
+  const auto opened = tls_ ? tls_->open(wire, owner_.open_buffer()) : wire;
   if (decompressor_) decompressor_->feed(opened);
   if (!wire.empty() || !opened.empty())
     owner_.received(*this, decompressor_ ? std::span<const std::byte>{} : opened);
@@ -259,8 +250,7 @@ void Connection::finish_delivery() {
     decompress();
     if (decompressor_->has_more()) return;  // The bytes before an error of TLS are valid, and come first.
   }
-  const auto* tls = std::get_if<TlsLink>(&bytes_);
-  if (tls != nullptr && tls->problem()) owner_.failed(*this, TlsProblem{*tls->problem()});
+  if (tls_ && tls_->problem()) owner_.failed(*this, TlsProblem{*tls_->problem()});
 }
 
 void Connection::begin_decompression() {

@@ -11,10 +11,10 @@
 
 #include "gossip/transport/bounds.hpp"
 #include "gossip/transport/compression.hpp"
-#include "gossip/transport/net/byte_link.hpp"
 #include "gossip/transport/net/congestion.hpp"
 #include "gossip/transport/net/handle.hpp"
 #include "gossip/transport/net/socket.hpp"
+#include "gossip/transport/tls/tls_link.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -59,11 +59,12 @@ class Connection {
  public:
   /// Starts connecting; the owner later gets connected(), lost() or failed(). On an immediate failure,
   /// returns null and sets `error`.
-  [[nodiscard]] static ConnectionPtr dial(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
+  [[nodiscard]] static ConnectionPtr dial(uv_loop_t* loop, ConnectionOwner& owner, std::optional<TlsLink> tls,
                                           LinkId link, const Address& address, std::string& error);
   /// Wraps an accepted socket. The caller must then call start(). Returns null if libuv rejects the socket.
-  [[nodiscard]] static ConnectionPtr adopt(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
-                                           FileDescriptor socket, const Address& remote);
+  [[nodiscard]] static ConnectionPtr adopt(uv_loop_t* loop, ConnectionOwner& owner,
+                                           std::optional<TlsLink> tls, FileDescriptor socket,
+                                           const Address& remote);
 
   void start(LinkId link);
   void resume_reading();
@@ -73,7 +74,7 @@ class Connection {
   [[nodiscard]] std::optional<TlsProblem> advance_handshake();
   [[nodiscard]] bool is_handshaking() const { return state_ == State::handshaking; }
   /// Returns true if the peer has sent any byte of a TLS handshake, and always for a plain connection.
-  [[nodiscard]] bool has_received() const;
+  [[nodiscard]] bool has_received() const { return !tls_ || tls_->was_fed(); }
 
   /// Queues a frame. Once one frame is compressed, all later frames must be.
   void send(Frame frame, bool is_compressed);
@@ -111,9 +112,9 @@ class Connection {
   friend CloseConnection;
   enum class State { dialling, handshaking, open, disconnecting, closed };
 
-  Connection(ConnectionOwner& owner, ByteLink bytes, Address remote)
-      : owner_{owner}, bytes_{std::move(bytes)}, remote_{std::move(remote)} {}
-  [[nodiscard]] static ConnectionPtr make(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
+  Connection(ConnectionOwner& owner, std::optional<TlsLink> tls, Address remote)
+      : owner_{owner}, tls_{std::move(tls)}, remote_{std::move(remote)} {}
+  [[nodiscard]] static ConnectionPtr make(uv_loop_t* loop, ConnectionOwner& owner, std::optional<TlsLink> tls,
                                           const Address& remote);
   void enqueue(Frame bytes);
   void compress_batch();
@@ -138,7 +139,7 @@ class Connection {
   static void on_write(uv_write_t* request, int status);
 
   ConnectionOwner& owner_;
-  ByteLink bytes_;
+  std::optional<TlsLink> tls_;  // Empty if bytes pass unchanged, and the peer is not authenticated.
   const Address remote_;
   bool is_dialled_ = false;
   LinkId link_{};

@@ -144,7 +144,7 @@ void TlsLink::seal(OutQueue& queue) {
   }
 }
 
-std::size_t TlsLink::on_written(OutQueue&, std::size_t wire_bytes) {
+std::size_t TlsLink::on_written(std::size_t wire_bytes) {
   sealed_written_ += wire_bytes;
   return sealed_written_ == sealed_.size() ? std::exchange(sealed_plain_, 0) : 0;
 }

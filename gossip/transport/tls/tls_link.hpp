@@ -27,6 +27,7 @@ class TlsLink {
   TlsLink(TlsContext& context, TlsRole role, std::size_t spelling = 0)
       : context_{&context}, role_{role}, spelling_{spelling} {}
 
+  /// Returns true after the handshake. Until then, call feed() and advance_handshake(), not open().
   [[nodiscard]] bool is_open() const { return is_open_; }
   /// Buffers received handshake bytes for the next advance_handshake().
   void feed(std::span<const std::byte> wire) { fed_.insert(fed_.end(), wire.begin(), wire.end()); }
@@ -35,11 +36,15 @@ class TlsLink {
   /// false, feed() more input. Send the output of next() even on failure: it may hold a TLS alert.
   [[nodiscard]] std::optional<TlsProblem> advance_handshake();
 
-  // See byte_link.hpp for the documentation of next(), on_written() and has_output().
+  /// Returns the bytes to write to the socket. Removes the frames that it encrypts from `queue`.
   [[nodiscard]] WriteBuffers next(OutQueue& queue);
-  [[nodiscard]] std::size_t on_written(OutQueue& queue, std::size_t wire_bytes);
+  /// Consumes written bytes, and returns how many plaintext bytes they carried. The plaintext of a batch of
+  /// records is reported only once the whole batch is written.
+  [[nodiscard]] std::size_t on_written(std::size_t wire_bytes);
+  /// Returns true if next() would return any bytes.
   [[nodiscard]] bool has_output(const OutQueue& queue) const;
-  /// Decrypts received bytes. If problem() is set afterwards, the link delivers no more data.
+  /// Decrypts received bytes into `space`, which has `opened_bytes_max` bytes. If problem() is set afterwards,
+  /// the link delivers no more data.
   [[nodiscard]] std::span<const std::byte> open(std::span<const std::byte> wire, std::span<std::byte> space);
   [[nodiscard]] const std::optional<TlsProblem>& problem() const { return problem_; }
 
