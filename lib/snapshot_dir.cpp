@@ -12,7 +12,6 @@
 #include <system_error>
 
 #include "crdt/text.hpp"
-#include "gossip/transport/open_files.hpp"
 #include "lib/config/setup.hpp"
 
 namespace geolru {
@@ -143,18 +142,8 @@ bool SnapshotDir::is_foreign(const char* name) const {
 /// Opens a path relative to the directory, if that is open. A forked child closes the descriptor. Returns an
 /// empty descriptor and sets errno on failure.
 SnapshotDir::FileDescriptor SnapshotDir::open_file(const char* name, int flags) const {
-  FileDescriptor file;
-  int error = 0;
-  {
-    const gossip::transport::OpenFiles::Change change;
-    const int fd =
-        ::openat(directory_ ? directory_.get() : AT_FDCWD, name, flags | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    error = errno;
-    change.opened(fd);
-    file = FileDescriptor{fd};
-  }
-  errno = error;
-  return file;
+  const int parent = directory_ ? directory_.get() : AT_FDCWD;
+  return FileDescriptor::open([&] { return ::openat(parent, name, flags | O_CLOEXEC, S_IRUSR | S_IWUSR); });
 }
 
 void SnapshotDir::unlock() const noexcept {

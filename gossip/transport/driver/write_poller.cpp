@@ -9,11 +9,10 @@ namespace geolru::gossip::transport {
 namespace {
 
 FileDescriptor open_timer() {
-  const OpenFiles::Change change;
-  const int fd = ::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
-  if (fd < 0) throw std::system_error(errno, std::generic_category(), "timerfd_create");
-  change.opened(fd);
-  return FileDescriptor{fd};
+  auto timer =
+      FileDescriptor::open([] { return ::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC); });
+  if (!timer) throw std::system_error(errno, std::generic_category(), "timerfd_create");
+  return timer;
 }
 
 }  // namespace

@@ -14,7 +14,6 @@
 #include <system_error>
 
 #include "gossip/core/address.hpp"
-#include "gossip/transport/open_files.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -46,16 +45,9 @@ Lookup any_address(std::uint16_t port) {
   return any;
 }
 
-FileDescriptor open_noted(auto open) {
-  const OpenFiles::Change change;
-  FileDescriptor opened{open()};
-  change.opened(opened.get());
-  return opened;
-}
-
 /// Listens at one address. Sets `error` instead of throwing, so that the caller can try the next address.
 FileDescriptor try_listen(const SocketAddress& address, int& error) {
-  auto socket = open_noted(
+  auto socket = FileDescriptor::open(
       [&] { return ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); });
   const int on = 1;
   const int off = 0;
@@ -137,7 +129,8 @@ FileDescriptor bind_abstract(const std::string& name) {
   if (name.size() >= sizeof address.sun_path) return {};
   name.copy(address.sun_path + 1, name.size());
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + name.size());
-  FileDescriptor socket = open_noted([] { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0); });
+  FileDescriptor socket =
+      FileDescriptor::open([] { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0); });
   if (!socket || ::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0) return {};
   return socket;
 }
@@ -152,7 +145,7 @@ Address local_address(int socket) {
 Accepted accept_one(const FileDescriptor& listening) {
   SocketAddress remote;
   remote.size = sizeof remote.storage;
-  FileDescriptor socket = open_noted([&] {
+  FileDescriptor socket = FileDescriptor::open([&] {
     return ::accept4(listening.get(), reinterpret_cast<sockaddr*>(&remote.storage), &remote.size,
                      SOCK_NONBLOCK | SOCK_CLOEXEC);
   });

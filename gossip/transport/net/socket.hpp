@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "gossip/engine.hpp"
+#include "gossip/transport/open_files.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -22,6 +23,15 @@ class FileDescriptor {
   FileDescriptor& operator=(FileDescriptor&& other) noexcept {
     std::swap(fd_, other.fd_);
     return *this;
+  }
+
+  /// Owns the result of `system_call()`, and records it in OpenFiles. If the result is negative, returns an
+  /// empty descriptor and leaves errno as the call has set it.
+  [[nodiscard]] static FileDescriptor open(auto system_call) {
+    const OpenFiles::Change change;
+    FileDescriptor opened{system_call()};
+    change.opened(opened.get());
+    return opened;
   }
 
   [[nodiscard]] int get() const { return fd_; }
