@@ -44,6 +44,11 @@ std::string type_of(const EVP_PKEY* key) {
   return name != nullptr ? name : "unknown";
 }
 
+[[noreturn]] void refuse_pem(const TextFile& file, const std::string& why) {
+  ERR_clear_error();
+  file.refuse(why);
+}
+
 }  // namespace
 
 std::string last_error() {
@@ -52,42 +57,39 @@ std::string last_error() {
   return reason != nullptr ? reason : "unknown error";
 }
 
-std::vector<CertificatePtr> PemFile::certificates() const {
-  const PemText text{file_};
+std::vector<CertificatePtr> read_certificates(const TextFile& file) {
+  const PemText text{file};
   std::vector<CertificatePtr> read;
   while (CertificatePtr next{PEM_read_bio_X509_AUX(text.stream(), nullptr, no_password, nullptr)})
     read.push_back(std::move(next));
   // OpenSSL reports the end of the file as an error too.
   const unsigned long error = ERR_peek_last_error();
   if (ERR_GET_LIB(error) != ERR_LIB_PEM || ERR_GET_REASON(error) != PEM_R_NO_START_LINE)
-    refuse("holds a certificate that cannot be read: " + last_error());
-  if (read.empty()) refuse("holds no certificate: no line reads \"-----BEGIN CERTIFICATE-----\"");
+    refuse_pem(file, "holds a certificate that cannot be read: " + last_error());
+  if (read.empty()) refuse_pem(file, "holds no certificate: no line reads \"-----BEGIN CERTIFICATE-----\"");
   ERR_clear_error();
   return read;
 }
 
-KeyPtr PemFile::key_of(const X509& certificate) const {
-  const PemText text{file_};
-  if (!text.contains("PRIVATE KEY-----")) refuse("holds no private key");
+KeyPtr read_key_of(const X509& certificate, const TextFile& file) {
+  const PemText text{file};
+  if (!text.contains("PRIVATE KEY-----")) refuse_pem(file, "holds no private key");
   const bool is_encrypted = text.contains("ENCRYPTED");
   KeyPtr key{PEM_read_bio_PrivateKey(text.stream(), nullptr, no_password, nullptr)};
-  if (!key && is_encrypted) refuse("holds a key that needs a password. Decrypt it with `openssl pkey`");
-  if (!key) refuse("holds a key that cannot be read: " + last_error());
+  if (!key && is_encrypted)
+    refuse_pem(file, "holds a key that needs a password. Decrypt it with `openssl pkey`");
+  if (!key) refuse_pem(file, "holds a key that cannot be read: " + last_error());
   // Check the pair here, because SSL_CTX_use_PrivateKey() compares a key only with a certificate of the same
   // algorithm. It would accept an RSA key together with an ECDSA certificate, for example.
   if (X509_check_private_key(&certificate, key.get()) != 1) {
     const std::string found = type_of(key.get());
     const std::string wanted = type_of(X509_get0_pubkey(&certificate));
-    refuse("holds no key of that certificate: " +
-           (found == wanted ? "it is the key of another one"
-                            : "the key is of type " + found + ", and the certificate of type " + wanted));
+    refuse_pem(file, "holds no key of that certificate: " +
+                         (found == wanted
+                              ? "it is the key of another one"
+                              : "the key is of type " + found + ", and the certificate of type " + wanted));
   }
   return key;
-}
-
-void PemFile::refuse(const std::string& why) const {
-  ERR_clear_error();
-  file_.refuse(why);
 }
 
 }  // namespace geolru::gossip::transport

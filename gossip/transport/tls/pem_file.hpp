@@ -5,7 +5,6 @@
 
 #include <memory>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "gossip/transport/tls/text_file.hpp"
@@ -24,21 +23,11 @@ using KeyPtr = OpenSslPtr<EVP_PKEY, EVP_PKEY_free>;
 /// Returns the reason of this thread's latest OpenSSL error, and clears the error queue.
 [[nodiscard]] std::string last_error();
 
-/// One file of Options::tls. Failures throw std::invalid_argument with the option, the path and the cause.
-class PemFile {
- public:
-  PemFile(const char* member, std::string path) : file_{std::string{"tls."} + member, std::move(path)} {}
+// These read one file of Options::tls. They throw std::invalid_argument with the option, the path and the cause.
 
-  /// Reads all certificates in the file, in order. The result is never empty.
-  [[nodiscard]] std::vector<CertificatePtr> certificates() const;
+/// Reads all certificates in the file, in order. The result is never empty.
+[[nodiscard]] std::vector<CertificatePtr> read_certificates(const TextFile& file);
 
-  [[nodiscard]] KeyPtr key_of(const X509& certificate) const;
-
-  /// Throws an error that names the file, followed by `why`, as in "holds no private key".
-  [[noreturn]] void refuse(const std::string& why) const;
-
- private:
-  TextFile file_;
-};
+[[nodiscard]] KeyPtr read_key_of(const X509& certificate, const TextFile& file);
 
 }  // namespace geolru::gossip::transport

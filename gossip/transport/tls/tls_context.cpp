@@ -158,18 +158,18 @@ SslContextPtr TlsContext::make() const {
 
 void TlsContext::use_files(SSL_CTX* context) const {
   ERR_clear_error();
-  const PemFile certificate{"certificate", files_->certificate};
-  const std::vector<CertificatePtr> chain = certificate.certificates();
+  const TextFile certificate{"tls.certificate", files_->certificate};
+  const std::vector<CertificatePtr> chain = read_certificates(certificate);
   for (const CertificatePtr& each : chain) {
     if ((each == chain.front() ? SSL_CTX_use_certificate(context, each.get())
                                : SSL_CTX_add1_chain_cert(context, each.get())) != 1)
       certificate.refuse("holds a certificate that cannot be used: " + last_error());
   }
-  const PemFile key{"key", files_->key};
-  if (SSL_CTX_use_PrivateKey(context, key.key_of(*chain.front()).get()) != 1)
+  const TextFile key{"tls.key", files_->key};
+  if (SSL_CTX_use_PrivateKey(context, read_key_of(*chain.front(), key).get()) != 1)
     key.refuse("holds a key that cannot be used: " + last_error());
-  const PemFile ca{"ca", files_->ca};
-  for (const CertificatePtr& each : ca.certificates()) {
+  const TextFile ca{"tls.ca", files_->ca};
+  for (const CertificatePtr& each : read_certificates(ca)) {
     if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get()) != 1)
       ca.refuse("holds a certificate that cannot be used: " + last_error());
   }
