@@ -46,7 +46,8 @@ void Budget::check(lua_State* lua) {
   if (refused_bytes_ != 0 || !failure_.empty()) fail(lua, failure());
   if (std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began_) >=
       limits_.time)
-    fail_by_time(lua);
+    fail(lua, "ERR the script needs more time than script_timeout (" + std::to_string(limits_.time.count()) +
+                  " ms)");
 }
 
 void Budget::fail(lua_State* lua, std::string error) {
@@ -55,11 +56,6 @@ void Budget::fail(lua_State* lua, std::string error) {
   lua_pushnil(lua);
   lua_error(lua);
   std::abort();  // lua_error does not return.
-}
-
-void Budget::fail_by_time(lua_State* lua) {
-  fail(lua, "ERR the script needs more time than script_timeout (" + std::to_string(limits_.time.count()) +
-                " ms)");
 }
 
 std::string Budget::failure() const {

@@ -35,7 +35,6 @@ class Budget {
   void check(lua_State* lua);
   /// Ends the run with this error reply, by a Lua error.
   [[noreturn]] void fail(lua_State* lua, std::string error);
-  [[noreturn]] void fail_by_time(lua_State* lua);
   /// Returns the error reply of the limit that the run has exceeded, or an empty string.
   [[nodiscard]] std::string failure() const;
 
