@@ -17,7 +17,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("amendment: a node's own touches keep their version", AMENDMENT,
      "keeps_version ? held.as_of :", "keeps_version && changes_value ? held.as_of :"),
     ("amendment: it ends by max_ttl after its version", AMENDMENT,
-     "has_ttl ? std::min(expires, latest) : latest", "has_ttl ? expires : latest"),
+     "has_ttl ? end_from(as_of.ms()) :", "has_ttl ? expires :"),
     ("amendment: a renewal keeps its margin", AMENDMENT,
      "std::min(needed, rules.now - margin)", "std::min(needed, rules.now)"),
     ("amendment: a short-lived load is not lengthened", AMENDMENT,

@@ -197,7 +197,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("handshake: each other link to the same node is settled", "gossip/session/handshake.cpp",
      "    if (!stays) return false;\n", "    return stays;\n"),
     ("handshake: max_ttl has to be equal", "gossip/session/handshake.cpp",
-     "if (hello.max_ttl != rules.max_ttl)", "if (false)"),
+     "if (!rules.max_ttls().agrees_with(hello.max_ttls()))", "if (false)"),
     ("compression: the peer must offer it too", "gossip/session/handshake.cpp",
      " && link.peer().compresses", ""),
     ("compression: not within a region", "gossip/session/handshake.cpp",

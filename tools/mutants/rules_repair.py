@@ -177,7 +177,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("audit: nothing is repaired during a catch-up", "gossip/replication/auditor.cpp",
      "  if (links_.any_established(sends_catch_up)) return;\n", ""),
     ("audit: what this node has forgotten is not compared", "gossip/replication/auditor.cpp",
-     "const crdt::AuditRange& range) {\n  if (", "const crdt::AuditRange& range) {\n  return true;\n  if ("),
+     "const crdt::AuditRange& range) {\n  const Ms", "const crdt::AuditRange& range) {\n  return true;\n  const Ms"),
     ("pushes: what one wrote that never covered anything is sent once", "gossip/replication/sender_scans.cpp",
      "for (const Origin origin : replica_.recent_writers()) {",
      "for (const auto& [origin, watermark] : watermarks_.all()) {"),
