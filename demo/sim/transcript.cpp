@@ -6,6 +6,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "demo/sim/messages.hpp"
+
 namespace geolru::sim {
 
 std::string short_stamp(Hlc hlc) {
@@ -123,15 +125,13 @@ void Transcript::delivering(NodeId to, NodeId from, const gossip::Received* rece
   mix(static_cast<std::uint64_t>(world_.now().count()) ^ to << 48 ^ from << 56);
   mix(header);
   if (!out_) return;
-  // World reports no write of a decider, so these keys are known only from requests.
+  // World reports no write of a decider, so these keys are known only from messages.
   if (const auto* request = std::get_if<gossip::ReceivedDecideRequest>(received)) {
     const std::string key{request->operation.key};
     keys_[static_cast<std::uint64_t>(world_.hash(key))] = key;
   }
-  if (const auto* part = std::get_if<gossip::ReceivedRepetition>(received)) {
-    for (const crdt::Incoming& record : part->records) {
-      if (record.has_value) keys_[static_cast<std::uint64_t>(record.meta.hash)] = record.key;
-    }
+  for (const crdt::Incoming& record : received ? records_of(*received) : std::span<const crdt::Incoming>{}) {
+    if (record.has_value) keys_[static_cast<std::uint64_t>(record.meta.hash)] = record.key;
   }
   line() << world_.name(from) << " -> " << world_.name(to) << ": "
          << (received ? describe(*received) : std::string{"garbage"}) << "\n";
