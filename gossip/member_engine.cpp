@@ -65,7 +65,10 @@ struct MemberEngine::Dispatch {
     verdict = r.receiver.on_digest(now, link, digest);
     s.sessions_.health().on_streams_changed(now);
   }
-  void operator()(const ReceivedRecords& records) { verdict = r.receiver.on_records(now, link, records); }
+  void operator()(const ReceivedRecords& records) {
+    verdict = r.receiver.on_records(now, link, records);
+    for (const crdt::Incoming& record : records.records) s.fetcher_.on_written(now, record.meta.hash);
+  }
   void operator()(const Heartbeat& heartbeat) const {
     r.receiver.on_heartbeat(now, link, heartbeat);
     r.spare_sender.on_heartbeat(link, heartbeat);

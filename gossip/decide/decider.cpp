@@ -162,6 +162,7 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
   if (outcome == Outcome::more) step.upload = std::move(upload);
   if (outcome == Outcome::written) {
     election_.on_decided(step.decision.stamp.hlc);
+    fetcher_.on_written(now, step.decision.meta->hash);
     if (!links_.empty()) timers_.now(Timer::pump);
     step.decision.is_confirming =
         request.confirms && !waiters_.begin(now, request.asker, {step.decision.stamp}).has_value();

@@ -48,14 +48,15 @@ TEST_CASE("cluster: invariants hold under faults, and replicas agree soon after 
 
 TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
   const std::uint64_t seed =
-      GENERATE(12405ull,        // A queued erase was forgotten, and an older version was sent for it.
-               13534ull,        // A sender doubted its values by the floor of its own writes.
-               44796ull,        // A node that had been frozen believed an old answer about the time.
-               49800ull,        // A stream that was lost with each write was asked for without a pause.
-               43272ull,        // With a small drift a wall time never moved forward to its system's clock.
-               50597ull,        // The same, by a millisecond more than makes an outlier.
-               1503ull,         // A call joined the fetch of an older version, and took its key for lost.
-               375077733ull,    // Values that had grown since their offer were handed over in one message.
+      GENERATE(12405ull,      // A queued erase was forgotten, and an older version was sent for it.
+               13534ull,      // A sender doubted its values by the floor of its own writes.
+               44796ull,      // A node that had been frozen believed an old answer about the time.
+               49800ull,      // A stream that was lost with each write was asked for without a pause.
+               43272ull,      // With a small drift a wall time never moved forward to its system's clock.
+               50597ull,      // The same, by a millisecond more than makes an outlier.
+               265ull,        // A call waited for another region although its key had been created meanwhile.
+               1503ull,       // A call joined the fetch of an older version, and took its key for lost.
+               375077733ull,  // Values that had grown since their offer were handed over in one message.
                1698307283ull,   // Nodes that started behind a balancer stayed in two groups for a minute.
                4205586610ull);  // An ingress caught its neighbours up again and again over a slow link.
   const Outcome outcome = run(members_of(seed));
