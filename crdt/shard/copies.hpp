@@ -71,6 +71,7 @@ class Copies {
   [[nodiscard]] bool shares_keys() const { return owners_ != nullptr; }
   /// Returns whether keys are shared and this node is an owner of the key.
   [[nodiscard]] bool owns(KeyHash hash) const { return owners_ != nullptr && owners_->owns(hash); }
+  [[nodiscard]] bool has_several_owners() const { return owners_ != nullptr && owners_->copies() > 1; }
 
   /// Marks an entry of the index as a copy or as owned. An entry that leaves the index must be marked as
   /// owned.

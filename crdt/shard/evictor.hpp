@@ -45,6 +45,14 @@ class Evictor {
   void note_given(const Block& block, KeyHash hash) {
     block.note_use({.tick = tick_after_read(block), .read = block.use().read || owns(hash)});
   }
+  /// Records that another node has reported a read. If this node reports its own reads of the key, the use is
+  /// dated before its last report, or two owners would keep the entry alive for ever.
+  void note_reported(const Block& block, KeyHash hash) {
+    if (!reports_owned_reads() || !owns(hash)) return note_given(block, hash);
+    const std::uint32_t reported = copies_.read().last_reported_tick();
+    const bool is_older = ticks::age_of(block.use().tick, tick()) > ticks::age_of(reported, tick());
+    block.note_use({.tick = is_older ? reported : block.use().tick, .read = true});
+  }
   /// Records the write of a new block. `before` is the key's previous use.
   void note_write(const Block& block, Place place, Use before, bool overwrites) {
     const std::uint32_t tick = count_tick();
@@ -91,6 +99,8 @@ class Evictor {
   }
   [[nodiscard]] bool shares_keys() const { return copies_.shares_keys(); }
   [[nodiscard]] bool owns(KeyHash hash) const { return copies_.owns(hash); }
+  /// Returns whether a key's other owners are told of the reads here. Only LRU knows when an entry was read.
+  [[nodiscard]] bool reports_owned_reads() const { return is_lru_ && copies_.has_several_owners(); }
   [[nodiscard]] Copies& copies() { return copies_; }
   [[nodiscard]] const Copies& copies() const { return copies_; }
   /// Returns which entries may be evicted for an arriving value. If keys are shared, a value that this node

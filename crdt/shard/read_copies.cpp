@@ -26,8 +26,11 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
     // S3-FIFO does not record when an entry was read, so every read is treated as recent.
     const bool is_recent =
         options.eviction == Eviction::s3fifo || ticks::age_of(use.tick, now) <= ticks::age_of(since_, now);
-    if (!use.read || !is_recent || (looks && !block.is_copy() && evictor.copies().is_reviewed())) return;
-    if (const KeyHash hash = options.hash_of(block); !looks || !evictor.owns(hash)) out.push_back(hash);
+    if (!use.read || !is_recent) return;
+    // Every owner sees a write, which has an even tick.
+    const bool may_be_owned = !looks || (evictor.reports_owned_reads() && use.tick % 2 == 1);
+    if (!may_be_owned && !block.is_copy() && evictor.copies().is_reviewed()) return;
+    if (const KeyHash hash = options.hash_of(block); may_be_owned || !evictor.owns(hash)) out.push_back(hash);
   });
   next_ = range.end != Place{} ? std::optional{range.end} : std::nullopt;
   return Index::cells_of(end - first);

@@ -1,5 +1,6 @@
 // crdt/shard/read_copies.hpp – finds the copies (entries whose keys another node owns) that the application
-// has read, so that the owners can count those reads. Guarded by the shard's lock.
+// has read, so that the owners can count those reads. If keys have several owners, it finds the owned entries
+// too. Guarded by the shard's lock.
 //
 // A hit only stamps its entry with the shard's tick, a logical clock. A pass over the index later collects
 // the copies that were stamped since the previous pass. Passes are triggered by insertions and evictions,
@@ -10,6 +11,7 @@
 #include <optional>
 #include <vector>
 
+#include "crdt/eviction/ticks.hpp"
 #include "crdt/shard/shard_options.hpp"
 
 namespace geolru::crdt {
@@ -29,6 +31,8 @@ class ReadCopies {
   /// whole index even if no pass is due, and reports owned entries as well as copies.
   std::size_t collect(const Index& index, const ShardOptions& options, Evictor& evictor,
                       std::optional<std::size_t> looks, std::vector<KeyHash>& out);
+  /// Returns the latest tick of a use that no later pass will collect.
+  [[nodiscard]] std::uint32_t last_reported_tick() const { return (began_ - 2) & ticks::mask; }
 
  private:
   [[nodiscard]] bool is_due(std::size_t size) const { return turnover_ > size / 4; }

@@ -146,7 +146,7 @@ std::vector<Meta> EngineStore::erased_namespaces() {
 
 bool EngineStore::note_read_elsewhere(KeyHash hash) {
   const LockedKey locked{*this, lookup_key(hash)};
-  if (locked.known.cell) locked.shard.evictor().note_given(*locked.known.block(), hash);
+  if (locked.known.cell) locked.shard.evictor().note_reported(*locked.known.block(), hash);
   return static_cast<bool>(locked.known.cell);
 }
 

@@ -26,9 +26,13 @@ class Site {
 
   [[nodiscard]] static std::string session(unsigned number) { return "session" + std::to_string(number); }
 
-  [[nodiscard]] NodeId any_member(std::size_t region) {
+  [[nodiscard]] std::vector<NodeId> members_of(std::size_t region) const {
     std::vector<NodeId> members = world.members_up();
     std::erase_if(members, [&](NodeId node) { return world.region(node) != region; });
+    return members;
+  }
+  [[nodiscard]] NodeId any_member(std::size_t region) {
+    const std::vector<NodeId> members = members_of(region);
     return members[random_.below(members.size())];
   }
   void write_sessions(std::size_t region, unsigned count) {
@@ -37,10 +41,12 @@ class Site {
   void write_pages(std::size_t region, unsigned count) {
     for (unsigned i = 0; i < count; ++i) write(region, "page" + std::to_string(world.writes()));
   }
-  /// Reads the sessions from number `first` up to `end`, and fails unless each `exists` or not.
+  /// Reads the sessions from number `first` up to `end`, and fails unless each `exists` or not. A session is
+  /// always read on the same member, as long as the same ones run.
   void expect_sessions(std::size_t region, unsigned first, unsigned end, bool exists = true) {
+    const std::vector<NodeId> members = members_of(region);
     for (unsigned i = first; i < end; ++i) {
-      const NodeId node = any_member(region);
+      const NodeId node = members[i % members.size()];
       world.process(node).read(session(i), {.reach = Reach::region}, [=, this](const crdt::BlockRef& entry) {
         ++checked_;
         if (static_cast<bool>(entry) != exists)
@@ -48,7 +54,7 @@ class Site {
       });
       world.pass(2ms);
     }
-    world.pass(500ms);
+    world.pass(20ms);
   }
   void expect_problem(NodeId node, const std::string& code) {
     const Health health = world.engine(node).health(world.now_at(node));
@@ -105,10 +111,12 @@ CheckOutcome check_zone_loss(std::uint64_t seed, std::ostream* out) {
     site.expect_sessions(0, 0, sessions);
     site.restart(node);
   }
-  // These pages displace the copies on members that do not own a session. While a member of two zones restarts,
-  // its zone's other member owns every key and overflows, so there the sessions must stay in use.
-  for (unsigned i = 0; i < 4; ++i) {
-    if (faults.protocol_8 != 0 && faults.zones == 2) site.expect_sessions(0, 0, sessions);
+  // New pages displace the copies on members that do not own a session. The sessions are either still young
+  // at the failure, or have stayed in use while all memory was replaced twice. While a member of two zones is
+  // upgraded, its zone's other member owns every key and overflows, so there they must be in use.
+  const bool are_in_use = (faults.protocol_8 != 0 && faults.zones == 2) || random.chance(500);
+  for (unsigned i = 0; i < (are_in_use ? 24 : 4); ++i) {
+    if (are_in_use) site.expect_sessions(0, 0, sessions);
     site.write_pages(0, room / 12);
   }
   const std::string lost = world.spec(site.any_member(0)).zone;
@@ -119,6 +127,7 @@ CheckOutcome check_zone_loss(std::uint64_t seed, std::ostream* out) {
   }
   world.pass(4s);
   site.expect_sessions(0, 0, sessions);
+  world.pass(500ms);
   return site.outcome();
 }
 

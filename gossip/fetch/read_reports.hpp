@@ -1,8 +1,9 @@
 // gossip/fetch/read_reports.hpp – tells a key's owners when this node's callers have read a local copy of the
 // key, and handles such reports from neighbours. Not thread-safe: the engine serialises all calls.
 //
-// An owner does not see hits on other nodes' copies, so without reports it would evict the region's most used
-// keys. A report may be lost, because the next scan of the store reports the key again if it is still in use.
+// An owner does not see hits on other nodes, even on the key's other owners, so without reports it would
+// evict the region's most used keys. A report may be lost, because the next scan of the store reports the key
+// again if it is still in use.
 #pragma once
 
 #include "gossip/fetch/fetcher.hpp"

@@ -238,6 +238,21 @@ TEST_CASE(
   CHECK(FullRegion::holds(owner, "session"));
 }
 
+TEST_CASE("reads: both owners keep a key that only one of them reads, and both evict it once it is idle") {
+  FullRegion region{3, 100, 2};
+  const std::vector<Wires::Node*> owners = region.owners_of("session");
+  region.wires.set(*owners[0], "session", "Ada");
+  region.wires.run(3s);
+  for (const bool is_read : {true, false}) {
+    for (std::size_t i = 0; i < 1'000; ++i) {
+      if (is_read) REQUIRE(region.wires.get(*owners[0], "session") == "Ada");
+      region.wires.set(*region.nodes[i % 3], FullRegion::key(region.keys++), "value");
+      region.wires.run(5ms);
+    }
+    for (const Wires::Node* owner : owners) CHECK(FullRegion::holds(*owner, "session") == is_read);
+  }
+}
+
 TEST_CASE("reads: nothing is reported without new keys, or to a neighbour of protocol 7") {
   const bool is_old = GENERATE(false, true), has_new_keys = GENERATE(false, true);
   Wires wires;
