@@ -282,6 +282,12 @@ void MemberEngine::on_gossip_round(Now now) {
   // on_round() also updates this time in the store, but on_round() does not run while the node has no links.
   store_.set_applied_before(cluster_.freshness.applied_before(now));
   cluster_.ownership.warn_of_large_zone(now);
+  if (outbox_.take_cut_value()) {
+    outbox_.log(
+        now, Severity::error, Topic::ttl_cut, std::string_view{},
+        "a linked node lacks other_max_ttl, although entries with a longer TTL exist. It expires them "
+        "early, and may grant such a lock again; set other_max_ttl on every node");
+  }
   sessions_.connector().forget_addresses(now);
   replication_.replica.on_gossip_round(now);
   if (!sessions_.departure().has_begun()) cluster_.roster.renew_self_if_due(now);

@@ -49,8 +49,9 @@ void Outbox::send_or_defer(Link& link, Frame frame) {
   if (frames.size() < limits::deferred_frames_max) frames.push_back(std::move(frame));
 }
 
-std::optional<Message> Outbox::cut_to(Ms longest_ttl, const Message& message) const {
-  return longest_ttl < longest_ttl_ ? std::optional{with_ttls_cut(message, longest_ttl)} : std::nullopt;
+std::optional<Message> Outbox::cut_to(Ms longest_ttl, const Message& message) {
+  return longest_ttl < longest_ttl_ ? std::optional{with_ttls_cut(message, longest_ttl, has_cut_value_)}
+                                    : std::nullopt;
 }
 
 std::size_t Outbox::send(LinkId link, const Message& message, Ms longest_ttl) {

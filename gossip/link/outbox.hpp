@@ -70,6 +70,9 @@ class Outbox {
   /// every peer must understand them.
   [[nodiscard]] Frame encode_once(const Message& message);
 
+  /// Returns true if a peer was sent a value's TTL cut to its own since the last call.
+  [[nodiscard]] bool take_cut_value() { return std::exchange(has_cut_value_, false); }
+
   /// Returns true if the send window has space. Otherwise marks the link as blocked, to be resumed later.
   [[nodiscard]] bool can_send(Link& link, Priority priority);
   /// Called when the network has accepted `bytes` of the link's output.
@@ -103,10 +106,11 @@ class Outbox {
  private:
   void log_words(Now now, Severity severity, Topic topic, std::string_view subject, const Words& words);
   [[nodiscard]] static std::string subject_of(const Link& link);
-  [[nodiscard]] std::optional<Message> cut_to(Ms longest_ttl, const Message& message) const;
+  [[nodiscard]] std::optional<Message> cut_to(Ms longest_ttl, const Message& message);
 
   EngineStats& stats_;
   const Ms longest_ttl_;
+  bool has_cut_value_ = false;
   std::deque<Output> outputs_;
   std::vector<Output> for_followers_;
   LogBook log_book_;

@@ -81,8 +81,9 @@ std::optional<Message> without_withheld_values(const Message& message, std::uint
   return std::visit([&](const auto& one) { return withheld(one, version); }, message);
 }
 
-Message with_ttls_cut(Message message, Ms longest) {
+Message with_ttls_cut(Message message, Ms longest, bool& cuts_value) {
   const auto cut = [&](crdt::Meta& meta) {
+    cuts_value = cuts_value || (!meta.deleted && Ms{meta.ttl_ms} > longest);
     meta.ttl_ms = std::min(meta.ttl_ms, static_cast<std::uint32_t>(longest.count()));
   };
   const auto cut_records = [&](auto& one) {

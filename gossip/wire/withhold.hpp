@@ -20,8 +20,9 @@ namespace geolru::gossip {
 /// message has no such value.
 [[nodiscard]] std::optional<Message> without_withheld_values(const Message& message, std::uint32_t version);
 
-/// Returns the message with every TTL cut to `longest`. A peer rejects longer ones, which exist if a change of
-/// `max_ttl` has skipped that peer. A record with the whole TTL wins against the cut one.
-[[nodiscard]] Message with_ttls_cut(Message message, Ms longest);
+/// Returns the message with every TTL cut to `longest`. A peer rejects longer ones, which exist if a change
+/// of `max_ttl` has skipped that peer. A record with the whole TTL wins against the cut one. Sets
+/// `cuts_value` if that shortens the life of a value.
+[[nodiscard]] Message with_ttls_cut(Message message, Ms longest, bool& cuts_value);
 
 }  // namespace geolru::gossip

@@ -47,6 +47,7 @@ TEST_CASE("max_ttl: a node that a deploy has skipped keeps its link, and gets sh
   of_follower.engine.preferred_member = relay.address();
   Wires::Node& follower = wires.add(of_follower, Wires::Listens::no);
   wires.run(10s);
+  CHECK_FALSE(relay.logged("a linked node lacks other_max_ttl"));
   wires.set(raised, "k", "v", hour);
   wires.run(5s);
   wires.fetch(follower, "k");
@@ -56,6 +57,7 @@ TEST_CASE("max_ttl: a node that a deploy has skipped keeps its link, and gets sh
     CHECK(wires.get(*node, "k") == "v");
     CHECK(node->store->ttl("k", wires.wall(*node)) < short_ttl);
   }
+  CHECK(relay.logged("a linked node lacks other_max_ttl"));
   wires.erase(raised, "k");
   wires.run(5s);
   for (Wires::Node* node : {&skipped, &follower}) {
