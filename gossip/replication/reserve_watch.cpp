@@ -10,12 +10,12 @@ namespace {
 /// The memory that a key costs during a cut, which is the mean size of a stub in a large table.
 constexpr double bytes_per_new_key = 18;
 /// The time constant of the moving average of new keys.
-constexpr double rate_window_ms = 30'000;
+constexpr double rate_window_ms = 10'000;
 
 constexpr char reserve_low[] =
-    "the writes that an absent member or region lacks have filled three quarters of reserve_bytes. Once the "
-    "reserve is full, that side drops the values that this side lacks when it returns; end the cut, or write "
-    "fewer new keys";
+    "the writes that an absent member or region lacks have filled at least three quarters of reserve_bytes. "
+    "If the reserve overflows, that side drops the values that this side lacks when it returns; end the cut, "
+    "write fewer new keys, or restart the nodes one by one with a larger reserve_bytes";
 
 }  // namespace
 
