@@ -105,7 +105,7 @@ void Ownership::warn_of_large_zone(Now now) {
   outbox_.log(now, Severity::warning, Topic::large_zone, options_.zone, "zone ", Quoted{options_.zone},
               " has ", std::lround(100 * own_zone / all),
               " % of the region's capacity, which is more than one of ", options_.copies,
-              " copies needs. The other zones fill up first, or cannot take all other copies; spread the "
+              " copies needs, so the region holds fewer keys or puts two copies into this zone; spread the "
               "members evenly over the zones");
 }
 

@@ -178,7 +178,7 @@ Words MemberSearch::describe_failures() const {
 void MemberSearch::add_to(Health& health) const {
   if (was_refused_) health.problems.push_back({.code = "refused", .text = describe_failures().text()});
   const Words text{"this follower has no member, and caches nothing (", describe_failures(),
-                   "); check that a member of its region runs with serve_followers"};
+                   "); check that a member of its region runs with serve_followers and the same settings"};
   health.problems.push_back({.code = "no_member", .text = text.text()});
 }
 

@@ -39,8 +39,8 @@ void FailureLog::note_ttl_cut(crdt::Ms ttl, crdt::Ms max_ttl) {
   const gossip::Words line{
       ttl > crdt::limits::ttl_max ? gossip::Words{"a TTL of over 49 days"} : gossip::Words{"a TTL of ", ttl},
       " is cut to max_ttl, which is ", max_ttl,
-      "; to keep entries longer, raise max_ttl. A running cluster needs two deploys for that: first set "
-      "other_max_ttl to the new value, and then swap the two options (see ttls_cut; logged once)"};
+      " (see ttls_cut; logged once). To keep entries longer, raise max_ttl; in a running cluster, deploy the "
+      "new value as other_max_ttl first, and then swap the two options"};
   port_.log({gossip::Severity::warning, line.text()});
 }
 
