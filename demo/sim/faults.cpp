@@ -148,8 +148,8 @@ void add_followers(Faults& f) {
   f.strandings = r.pick({0u, 3u, 10u});
 }
 
-/// Gives most seeds with two copies zones, and one seed in six deploys that change `max_ttl`. The draws have a
-/// source of their own, so `zones=0,deploys=0` is the run without them.
+/// Gives most seeds with two copies zones, and one seed in six deploys that change `max_ttl`. The draws have
+/// a source of their own, so `zones=0,deploys=0` is the run without them.
 void add_outages(Faults& f) {
   Random r{f.seed ^ 0x2035e5};
   if (r.chance(f.copies == 2 ? 900 : 250) && f.nodes > f.regions) {

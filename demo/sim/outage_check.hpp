@@ -1,6 +1,6 @@
 // demo/sim/outage_check.hpp – checks that rare, large outages cost no session that they did not touch. Each
-// check draws a cluster from `seed`, throws a Violation, and counts the sessions that it has checked. `out`, if
-// not null, gets the transcript.
+// check draws a cluster from `seed`, throws a Violation, and counts the sessions that it has checked. `out`,
+// if not null, gets the transcript.
 #pragma once
 
 #include <cstdint>

@@ -62,8 +62,8 @@ class Fetcher : Component {
   /// Returns the results for the requests with `is_for_call` that have ended since the last call.
   [[nodiscard]] std::vector<FetchEnded> take_ended_for_calls() { return std::exchange(ended_for_calls_, {}); }
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
-  /// Called when a key was written. Ends its fetch if no value is wanted any more. Otherwise the callers would
-  /// wait for a distant answer, while a full store may evict the new value.
+  /// Called when a key was written. Ends its fetch if no value is wanted any more. Otherwise the callers
+  /// would wait for a distant answer, while a full store may evict the new value.
   void on_written(Now now, crdt::KeyHash hash) {
     if (fetching_.contains(hash) && !store_.wanted(hash, now.wall)) end(now, hash, false);
   }

@@ -1,10 +1,10 @@
 // gossip/follow/member_search.hpp – finds the member that a follower should link to. Not thread-safe: the
 // engine serialises all calls.
 //
-// A round tries one address at a time: the preferred member, the serving members of the follower's zone, those
-// of the rest of the region, and then the seeds. Members are ordered by rendezvous hashing. Every node that
-// answers sends its list of members. While the follower has a member, occasional rounds try only the addresses
-// that rank higher, so that the follower returns to its best member after a failover.
+// A round tries one address at a time: the preferred member, the serving members of the follower's zone,
+// those of the rest of the region, and then the seeds. Members are ordered by rendezvous hashing. Every node
+// that answers sends its list of members. While the follower has a member, occasional rounds try only the
+// addresses that rank higher, so that the follower returns to its best member after a failover.
 #pragma once
 
 #include <deque>

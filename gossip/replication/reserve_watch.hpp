@@ -1,5 +1,5 @@
-// gossip/replication/reserve_watch.hpp – warns before a cut outlasts the memory for stubs, after which the other
-// side has to drop values. Not thread-safe: the engine serialises all calls.
+// gossip/replication/reserve_watch.hpp – warns before a cut outlasts the memory for stubs, after which the
+// other side has to drop values. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <optional>

@@ -71,8 +71,8 @@ void put_origins(BlockWriter& out, const std::vector<Origin>& origins) {
   for (const Origin origin : origins) out.put(static_cast<std::uint64_t>(origin));
 }
 
-/// Returns the `max_ttl` that a reader needs. It is the longer one only if a record needs that, so that a node
-/// keeps its snapshot when a deploy removes `other_max_ttl`.
+/// Returns the `max_ttl` that a reader needs. It is the longer one only if a record needs that, so that a
+/// node keeps its snapshot when a deploy removes `other_max_ttl`.
 Ms needed_max_ttl(crdt::EngineStore& store) {
   Ms needed = store.options().max_ttl;
   if (needed == store.options().longest_ttl()) return needed;

@@ -43,8 +43,8 @@ class TlsLink {
   [[nodiscard]] std::size_t on_written(std::size_t wire_bytes);
   /// Returns true if next() would return any bytes.
   [[nodiscard]] bool has_output(const OutQueue& queue) const;
-  /// Decrypts received bytes into `space`, which has `opened_bytes_max` bytes. If problem() is set afterwards,
-  /// the link delivers no more data.
+  /// Decrypts received bytes into `space`, which has `opened_bytes_max` bytes. If problem() is set
+  /// afterwards, the link delivers no more data.
   [[nodiscard]] std::span<const std::byte> open(std::span<const std::byte> wire, std::span<std::byte> space);
   [[nodiscard]] const std::optional<TlsProblem>& problem() const { return problem_; }
 

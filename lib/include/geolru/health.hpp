@@ -26,7 +26,8 @@ struct Problem {
   ///   - `writes_lost`: this follower has dropped writes that its region may lack, because it had too many to
   ///     repeat. It is reported until the follower has had a member again for five minutes.
   ///   - `source_behind`: within the last minute, a loader's `Loaded::as_of` was more than 5 s old.
-  ///   - `reserve_low`: a member or region is absent, and three quarters of `Options::reserve_bytes` are used.
+  ///   - `reserve_low`: a member or region is absent, and three quarters of `Options::reserve_bytes` are
+  /// used.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
