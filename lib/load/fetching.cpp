@@ -87,8 +87,10 @@ bool Fetching::take_result(Request& request) {
     miss.fill(*entry);
     return true;
   }
-  // The key was written again after the answer, unless the entry has merely expired.
-  return !core_.held.is_fresh(ended->record);
+  if (!core_.held.is_fresh(ended->record)) return true;
+  // The key was written again after the answer, so even a call that does not insist asks for the new value.
+  if (then_ != Then::insists) next_round_.push_back(miss);
+  return false;
 }
 
 bool Fetching::is_chasing(std::string_view key) {
