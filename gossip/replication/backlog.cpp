@@ -40,6 +40,9 @@ Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests
 /// for a node that has lost its last link, since new members may start meanwhile.
 void Backlog::note_strangers(Now now) {
   const bool is_linked = !links_.established().empty();
+  // Nodes that only dial cannot tell of others that have started since their common listener stopped.
+  awaits_diallers_ = is_linked && now.steady - started_at_ < forming_time &&
+                     !links_.any_established([](const Link& link) { return !link.peer().address.empty(); });
   has_linked_ = has_linked_ || is_linked;
   if (std::exchange(is_linked_, is_linked) && !is_linked && !options_.seeds.empty()) {
     const Hlc since = Hlc::at(store_.clock().now(now.wall) - acknowledgement_margin);
@@ -149,6 +152,7 @@ void Backlog::forget_ended(Now now) {
 
 /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
 std::optional<Hlc> Backlog::acknowledged_by_absent() const {
+  if (awaits_diallers_) return Hlc{};
   std::optional<Hlc> least;
   if (search_) least = search_->acknowledged;
   const auto include = [&](const Awaited& each) {
@@ -162,16 +166,24 @@ std::optional<Hlc> Backlog::acknowledged_by_absent() const {
 
 /// Returns each origin's lowest watermark among all peers. Asks peers that are below `needed` for all their
 /// watermarks, because a peer's heartbeats acknowledge only the origins that this node streams to it.
-Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
+Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc needed) {
+  // A GC horizon above this node's own watermark is adopted by new peers, with which this node then has to
+  // resync. So stubs count as acknowledged above it only while a catch-up is about to raise the watermark,
+  // which it cannot do if the sender's clock is too far ahead.
+  const bool is_catching_up = links_.any_established([&](const Link& link) {
+    const WallMs peer_time = link.progress.watermarks().find(link.peer().origin).ms();
+    return link.streams.in() == Link::In::requested && peer_time <= now.wall + store_.options().max_drift;
+  });
   const auto& links = links_.established();
   Stamps all = watermarks_.all();
   if (!links.empty()) learn_stamps(all, links.front().second->progress.watermarks().sorted());
   std::vector<bool> needs_report(links.size());
   for (auto& [origin, stamp] : all) {
-    // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
-    if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     if (watermarks_.is_forgotten(origin)) continue;
     const Hlc watermark = watermarks_.of(origin);
+    if (!is_catching_up) stamp = watermark;
+    // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
+    if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     for (std::size_t i = 0; i < links.size(); ++i) {
       const Link* const link = links[i].second;
@@ -218,7 +230,7 @@ void Backlog::update_acknowledged(Now now) {
     // less are asked for their watermarks now, so that they answer before the store has to drop stubs.
     const WallMs oldest = pressure.horizon.ms();
     const Hlc needed = Hlc::at(oldest + (store_.clock().now(now.wall) - oldest) / 2);
-    acknowledged_ = std::make_shared<const Stamps>(acknowledged_by_all(by_absent, needed));
+    acknowledged_ = std::make_shared<const Stamps>(acknowledged_by_all(now, by_absent, needed));
     acknowledged_at_ = now.steady;
   } else if (!acknowledged_) {
     // Start with an empty table, which only makes the store keep more stubs. The real table takes origins ×

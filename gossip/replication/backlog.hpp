@@ -59,7 +59,7 @@ class Backlog : Component {
   void exchange_absent_regions();
   void forget_ended(Now now);
   [[nodiscard]] std::optional<Hlc> acknowledged_by_absent() const;
-  [[nodiscard]] Stamps acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed);
+  [[nodiscard]] Stamps acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc needed);
 
   const Watermarks& watermarks_;
   const Membership& membership_;
@@ -71,6 +71,7 @@ class Backlog : Component {
   SteadyMs started_at_;
   bool has_linked_;  // True from the start if there are no seeds.
   bool is_linked_ = false;
+  bool awaits_diallers_ = false;
   std::optional<Search> search_;
   std::map<Origin, Awaited> neighbours_;
   std::map<std::string, Awaited> regions_;
