@@ -105,7 +105,11 @@ std::optional<std::size_t> LeaseChecker::membership(std::size_t region) {
   std::size_t changes = 0;
   for (const NodeId node : world_.members_up()) {
     if (world_.region(node) != region) continue;
-    if (world_.paused(node) || world_.leaving(node)) return std::nullopt;
+    const auto is_deaf = [&](NodeId other) {
+      return world_.region(other) == region && world_.network().is_cut(node, other);
+    };
+    if (world_.paused(node) || world_.leaving(node) || std::ranges::any_of(world_.members_up(), is_deaf))
+      return std::nullopt;
     auto members = world_.engine(node).owners();
     if (members.empty() || (all && members != *all)) return std::nullopt;
     all = std::move(members);
