@@ -65,6 +65,18 @@ TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
   REQUIRE(outcome.tally.back() == Tally::value_type{kept_flapping, 0});
 }
 
+TEST_CASE("swarm: seeds that once showed a fault beside bystanders, zones or deploys", "[sim]") {
+  const std::uint64_t seed =
+      GENERATE(1358ull,  // A fetched value was overwritten by a stub before its caller woke.
+               1885ull,  // A node forgot uncovered stubs, and resynced with a peer that adopted its horizon.
+               1621ull,  // The same during a catch-up that a fast clock held back.
+               1007609598ull,  // A new listener forgot stubs before the second node that only dials had come.
+               1007609551ull);  // A member that its lease's owner could not hear loaded by itself, as it may.
+  const Outcome outcome = run(Faults::swarm(seed));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim]") {
   Faults faults = Faults::swarm(172);
   turn(faults, "zones=0,deploys=0");
