@@ -83,7 +83,11 @@ TEST_CASE("fetch: a reader that runs late gets an evicted value, but not an inva
   std::string expected = "nothing";
   SECTION("evicted") { expected = regions.value; }
   SECTION("erased") { west.erase(key); }
-  SECTION("overwritten") { west.set(key, "later"); }
+  SECTION("overwritten") {
+    west.set(key, expected = "later");
+    REQUIRE(
+        eventually([&] { return regions.east.contains(key) && regions.east.get(key)->view() == "later"; }));
+  }
   SECTION("cleared") { west.clear(); }
   for (int i = 0; west.contains(key); ++i) west.set("other" + std::to_string(i), "v");
   may_go_on.count_down();
