@@ -14,6 +14,10 @@ def pytest_addoption(parser):
     parser.addoption("--install", action="store_true", help="also install the package with pip")
 
 
+def pytest_configure(config):
+    config.addinivalue_line("markers", "time_intensive: marks tests in the suites of dogpile.cache")
+
+
 def pytest_collection_modifyitems(config, items):
     if not config.getoption("--install"):
         items[:] = [item for item in items if item.path.name != "test_install.py"]

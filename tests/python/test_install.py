@@ -12,9 +12,11 @@ import pytest
 from support import TOP
 
 USE = """
-import importlib.resources, geolru
+import importlib.metadata, importlib.resources, geolru
 from lru_cache.lru_cache import LRUCache
 assert "site-packages" in geolru.__file__ and (importlib.resources.files(geolru) / "py.typed").is_file()
+[back_end] = importlib.metadata.entry_points(group="dogpile.cache", name="geolru")
+assert back_end.value == "geolru.dogpile:GeolruBackend"
 with geolru.Cache(listen="127.0.0.1:0") as cache:
     print(cache.get_or_load("key", str.upper), LRUCache(load_callback=len).get("key"))
 """
