@@ -12,6 +12,7 @@
 
 #include <geolru/version.hpp>
 
+#include "server/commands/table.hpp"
 #include "server/config/command_line.hpp"
 #include "server/log.hpp"
 #include "server/net/http.hpp"
@@ -54,6 +55,7 @@ void run_server(Settings settings, std::optional<TlsContext> tls) {
   set_log_level(settings.log_level);
   settings.cache.log = [](LogLevel level, std::string_view text) { log(level, text); };
   fit_clients_to_open_files(settings);
+  if (!settings.sentinel_name.empty()) enable_sentinel_commands();
   Sockets sockets{settings};
   // Loading deletes the snapshot, so a signal waits until the server can handle it and write a new one.
   block_only({SIGTERM, SIGINT, SIGHUP});

@@ -14,6 +14,7 @@
 #include <geolru/cache.hpp>
 
 #include "server/config/settings.hpp"
+#include "server/failover.hpp"
 #include "server/keys/key_locks.hpp"
 #include "server/keys/keyspace.hpp"
 #include "server/keys/scans.hpp"
@@ -90,6 +91,7 @@ struct Node {
   Ms now{};                             ///< The event loop's monotonic clock.
   const bool* starting_call = nullptr;  ///< Lets Waits recognise a callback that runs within its call.
   std::size_t fetched_value_bytes = std::size_t{32} << 10;  ///< The largest value of recent fetches.
+  bool is_stopping = false;
   Metrics metrics;
   LimitedLog flush_log{LogLevel::info, 10, std::chrono::minutes{1}, "calls of FLUSHDB or FLUSHALL"};
   Workspace workspace;

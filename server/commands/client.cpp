@@ -11,7 +11,7 @@ namespace {
 
 std::string client_flags(const Session& session) {
   std::string flags;
-  if (session.client.is_subscribed) flags += 'P';
+  if (session.client.is_subscribed()) flags += 'P';
   if (session.transaction) flags += 'x';
   if (session.is_waiting()) flags += 'b';
   if (session.client.tracking != TrackingMode::off) flags += 't';
@@ -28,7 +28,8 @@ std::string describe_client(const Node& node, const Session& session) {
   line << "id=" << client.id << " addr=" << link.peer << " laddr=" << link.local << " fd=" << link.descriptor
        << " name=" << client.name << " age=" << seconds_since(client.connected_at)
        << " idle=" << seconds_since(client.active_at) << " flags=" << client_flags(session)
-       << " db=" << client.database << " sub=" << client.is_subscribed << " psub=0 ssub=0"
+       << " db=" << client.database << " sub=" << client.channels.size() << " psub=" << client.patterns.size()
+       << " ssub=0"
        << " multi=" << (session.transaction ? std::to_string(session.transaction->count) : "-1")
        << " qbuf=" << link.input_bytes << " qbuf-free=0 argv-mem=0"
        << " multi-mem=" << (session.transaction ? session.transaction->requests.size() : 0) << " obl=0 oll=0"
@@ -59,7 +60,7 @@ void client_list(Call& call) {
   const std::string kind = words.size() == 4 ? to_lower(words[3]) : "";
   if (words.size() == 2 || kind == "normal" || kind == "pubsub") {
     for (const auto& [id, session] : call.node.sessions)
-      if (kind.empty() || session->client.is_subscribed == (kind == "pubsub"))
+      if (kind.empty() || session->client.is_subscribed() == (kind == "pubsub"))
         lines += describe_client(call.node, *session);
   } else if (kind != "master" && kind != "replica" && kind != "slave") {
     throw CommandError{"ERR Unknown client type '" + excerpt(words[3]) + "'"};

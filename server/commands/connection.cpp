@@ -105,7 +105,8 @@ void reset(Call& call) {
   call.session.transaction.reset();
   call.session.stop_tracking();
   call.client.protocol = Protocol::resp2;
-  call.client.is_subscribed = false;
+  call.client.channels.clear();
+  call.client.patterns.clear();
   call.client.database = 0;
   call.client.name.clear();
   call.client.is_authenticated = call.node.settings.password.empty();

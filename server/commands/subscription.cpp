@@ -1,7 +1,8 @@
-// server/commands/subscription.cpp – SUBSCRIBE and UNSUBSCRIBE, for the channel of invalidations alone.
+// server/commands/subscription.cpp – subscriptions, for the channel of invalidations and for those of
+// Sentinel.
 //
-// RESP2 has no push messages. A RESP2 client that caches therefore subscribes a second connection to this
-// channel, and names that connection in CLIENT TRACKING ON REDIRECT.
+// RESP2 has no push messages. A RESP2 client that caches therefore subscribes a second connection to the
+// first channel, and names that connection in CLIENT TRACKING ON REDIRECT.
 #include <array>
 
 #include "server/commands/table.hpp"
@@ -9,39 +10,58 @@
 namespace geolru::server {
 namespace {
 
+constexpr std::size_t subscriptions_max = 256, channel_bytes_max = 128;
+
+using Subscriptions = Client::Names Client::*;
+
 /// These commands reply once for each channel, which would not fit the array that EXEC has announced.
 void refuse_in_transaction(const Call& call) {
   if (call.session.is_executing_transaction())
     throw CommandError{"ERR Command not allowed inside a transaction"};
 }
 
-void confirm(Call& call, std::optional<std::string_view> channel) {
+bool is_of_sentinel(std::string_view name) {
+  return name.size() <= channel_bytes_max && (name.starts_with('+') || name.starts_with('-') ||
+                                              name.starts_with("[-+]") || name == "switch-master");
+}
+
+void confirm(Call& call, std::optional<std::string_view> name) {
   call.reply.push(3);
   call.reply.bulk(call.command.name);
-  channel ? call.reply.bulk(*channel) : call.reply.null();
-  call.reply.integer(call.client.is_subscribed);
+  name ? call.reply.bulk(*name) : call.reply.null();
+  call.reply.integer(call.client.channels.size() + call.client.patterns.size());
 }
 
+template <Subscriptions Which>
 void subscribe(Call& call) {
   refuse_in_transaction(call);
-  const Arguments channels = call.arguments.subspan(1);
-  for (const std::string_view channel : channels)
-    if (channel != invalidation_channel)
+  const bool is_sentinel = !call.node.settings.sentinel_name.empty();
+  Client::Names all = call.client.*Which;
+  for (const std::string_view name : call.arguments.subspan(1)) {
+    if (!(Which == &Client::channels && name == invalidation_channel) &&
+        !(is_sentinel && is_of_sentinel(name)))
       throw CommandError{"ERR geolru-server has no Pub/Sub; its only channel is " +
-                         std::string{invalidation_channel} + ", for CLIENT TRACKING with REDIRECT"};
-  call.client.is_subscribed = true;
-  for (const std::string_view channel : channels) confirm(call, channel);
+                         std::string{invalidation_channel} + ", for CLIENT TRACKING with REDIRECT" +
+                         (is_sentinel ? ", beside those of Sentinel, such as +switch-master" : "")};
+    if (all.emplace(name).second && all.size() > subscriptions_max)
+      throw CommandError{"ERR a client may have " + std::to_string(subscriptions_max) + " subscriptions"};
+  }
+  for (const std::string_view name : call.arguments.subspan(1)) {
+    (call.client.*Which).emplace(name);
+    confirm(call, name);
+  }
 }
 
+template <Subscriptions Which>
 void unsubscribe(Call& call) {
   refuse_in_transaction(call);
-  if (call.arguments.size() == 1) {
-    const bool was_subscribed = std::exchange(call.client.is_subscribed, false);
-    return confirm(call, was_subscribed ? std::optional{invalidation_channel} : std::nullopt);
-  }
-  for (const std::string_view channel : call.arguments.subspan(1)) {
-    if (channel == invalidation_channel) call.client.is_subscribed = false;
-    confirm(call, channel);
+  Client::Names& all = call.client.*Which;
+  std::vector<std::string> names{call.arguments.begin() + 1, call.arguments.end()};
+  if (names.empty()) names.assign(all.begin(), all.end());
+  if (names.empty()) confirm(call, std::nullopt);
+  for (const std::string& name : names) {
+    all.erase(name);
+    confirm(call, name);
   }
 }
 
@@ -49,8 +69,16 @@ void unsubscribe(Call& call) {
 
 std::span<const Command> subscription_commands() {
   static constexpr auto commands = std::to_array<Command>({
-      {"subscribe", -2, subscribe, Command::while_subscribed},
-      {"unsubscribe", -1, unsubscribe, Command::while_subscribed},
+      {"subscribe", -2, subscribe<&Client::channels>, Command::while_subscribed},
+      {"unsubscribe", -1, unsubscribe<&Client::channels>, Command::while_subscribed},
+  });
+  return commands;
+}
+
+std::span<const Command> pattern_subscription_commands() {
+  static constexpr auto commands = std::to_array<Command>({
+      {"psubscribe", -2, subscribe<&Client::patterns>, Command::while_subscribed},
+      {"punsubscribe", -1, unsubscribe<&Client::patterns>, Command::while_subscribed},
   });
   return commands;
 }

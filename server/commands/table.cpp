@@ -35,7 +35,23 @@ constexpr auto missing_commands = std::to_array<Missing>({
 
 bool has_subcommands(std::string_view name) {
   return is_word(name, "client") || is_word(name, "config") || is_word(name, "command") ||
-         is_word(name, "memory") || is_word(name, "script");
+         is_word(name, "memory") || is_word(name, "script") ||
+         (is_word(name, "sentinel") && find_command(name) != nullptr);
+}
+
+std::vector<Command> with_groups(std::vector<Command> commands,
+                                 std::initializer_list<std::span<const Command>> groups) {
+  for (const auto group : groups) commands.insert(commands.end(), group.begin(), group.end());
+  std::ranges::sort(commands, {}, &Command::name);
+  return commands;
+}
+
+std::vector<Command>& command_table() {
+  static std::vector<Command> all =
+      with_groups({}, {client_commands(), cluster_commands(), connection_commands(), edit_commands(),
+                       hash_commands(), info_commands(), key_commands(), listing_commands(),
+                       script_commands(), string_commands(), subscription_commands()});
+  return all;
 }
 
 }  // namespace
@@ -56,18 +72,11 @@ Need Command::need_of(Arguments arguments) const {
 
 std::int64_t Call::integer(std::size_t index) const { return checked_integer(arguments[index]); }
 
-const std::vector<Command>& all_commands() {
-  static const std::vector<Command> all = [] {
-    std::vector<Command> commands;
-    for (const auto group : {client_commands(), cluster_commands(), connection_commands(), edit_commands(),
-                             hash_commands(), info_commands(), key_commands(), listing_commands(),
-                             script_commands(), string_commands(), subscription_commands()})
-      commands.insert(commands.end(), group.begin(), group.end());
-    std::ranges::sort(commands, {}, &Command::name);
-    return commands;
-  }();
-  return all;
+void enable_sentinel_commands() {
+  command_table() = with_groups(command_table(), {sentinel_commands(), pattern_subscription_commands()});
 }
+
+const std::vector<Command>& all_commands() { return command_table(); }
 
 std::vector<Command> subcommands_of(std::string_view name) {
   const std::string prefix = std::string{name} + '|';

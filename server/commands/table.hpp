@@ -115,6 +115,12 @@ struct Command {
 [[nodiscard]] std::span<const Command> script_commands();
 [[nodiscard]] std::span<const Command> string_commands();
 [[nodiscard]] std::span<const Command> subscription_commands();
+[[nodiscard]] std::span<const Command> pattern_subscription_commands();
+[[nodiscard]] std::span<const Command> sentinel_commands();
+
+/// Adds the last two groups to the table, once and before the first request. They are optional, because some
+/// clients probe a plain server with SENTINEL.
+void enable_sentinel_commands();
 
 /// Returns all commands and subcommands, ordered by name.
 [[nodiscard]] const std::vector<Command>& all_commands();

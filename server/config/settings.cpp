@@ -48,6 +48,11 @@ std::optional<HostPort> read_http(Text text) {
   return HostPort{std::string{host}, *port};
 }
 
+/// Sentinel's messages separate their parts by spaces.
+bool is_one_word(Text text) {
+  return !text.empty() && std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
+}
+
 std::vector<std::string> read_hosts(Text text) {
   std::vector<std::string> hosts = parse_address_list(text);
   if (hosts.empty()) refuse_value(text, "a list of addresses");
@@ -92,6 +97,16 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
      [](Settings& s, Text t) { s.unix_socket_mode = read_number(t, 0, 0777, "a mode such as 660", 8); }},
     {{"http", "ADDRESS", "PORT on loopback, or HOST:PORT, for /metrics, /healthz and /readyz (off)"},
      [](Settings& s, Text t) { s.http = read_http(t); }},
+    {{"sentinel_name", "TEXT", "Answer the commands of Redis Sentinel for this name of a master (off)"},
+     [](Settings& s, Text t) {
+       if (!t.empty() && !is_one_word(t)) refuse_value(t, "a name in ASCII without spaces");
+       s.sentinel_name = t;
+     }},
+    {{"sentinel_announce", "ADDRESS",
+      "HOST:PORT that Sentinel's clients dial (where they reached this server)"},
+     [](Settings& s, Text t) {
+       s.sentinel_announce = t.empty() ? std::nullopt : std::optional{parse_host_port(t)};
+     }},
     {{"password", "TEXT", "Password of clients; other users of the machine can see a flag"},
      [](Settings& s, Text t) { s.password = read_credential(t); }},
     {{"password_file", "PATH", "File whose first line is the password of clients"},
@@ -192,6 +207,18 @@ void check_exposure(const Settings& settings) {
 
 }  // namespace
 
+HostPort parse_host_port(Text text) {
+  const std::size_t colon = text.rfind(':');
+  Text host = text.substr(0, colon);
+  const bool is_bracketed = host.starts_with('[') && host.ends_with(']');
+  if (is_bracketed) host = host.substr(1, host.size() - 2);
+  if (colon == Text::npos || !is_one_word(host) ||
+      host.find_first_of(is_bracketed ? "/" : ":/") != Text::npos)
+    refuse_value(text, "an address such as cache-1.example:6379 or [::1]:6379");
+  return {std::string{host}, static_cast<std::uint16_t>(
+                                 read_number(text.substr(colon + 1), 1, 65535, "a port from 1 to 65535"))};
+}
+
 std::vector<SettingInfo> all_settings() {
   std::vector<SettingInfo> all;
   all.reserve(own_settings.size());
@@ -238,6 +265,8 @@ void complete(Settings& settings) {
   }
   if (!settings.port && !settings.tls_port && settings.unix_socket.empty())
     throw std::invalid_argument{"no client could connect; set port, tls_port or unix_socket"};
+  if (settings.sentinel_announce && settings.sentinel_name.empty())
+    throw std::invalid_argument{"sentinel_announce has no effect without sentinel_name; set that too"};
   if (settings.max_total_buffer_bytes == 0) {
     const std::size_t each = std::max(settings.max_buffer_bytes, settings.max_request_bytes);
     settings.max_total_buffer_bytes = 4 * std::min(each, std::numeric_limits<std::size_t>::max() / 4);

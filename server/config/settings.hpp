@@ -21,6 +21,9 @@ struct HostPort {
   std::uint16_t port = 0;
 };
 
+/// Parses "host:port" or "[IPv6 address]:port", and drops the brackets. Throws std::invalid_argument.
+[[nodiscard]] HostPort parse_host_port(std::string_view text);
+
 /// The table in settings.cpp describes each member.
 struct Settings {
   Options cache = {.confirm_writes = true, .serve_followers = true};
@@ -31,6 +34,8 @@ struct Settings {
   std::string unix_socket;
   unsigned unix_socket_mode = 0660;
   std::optional<HostPort> http;
+  std::string sentinel_name;
+  std::optional<HostPort> sentinel_announce;
 
   std::string password;
   std::string password_file;

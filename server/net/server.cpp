@@ -202,6 +202,7 @@ void Server::on_tick() {
   replies_ = {};
   node_.workspace = {};
 
+  failover_.on_tick(node_);
   warnings_.on_tick(node_.now);
   node_.flush_log.on_tick(node_.now);
 }
@@ -225,6 +226,7 @@ void Server::reload_certificates() {
 void Server::stop() {
   log(LogLevel::info, "stopping");
   stop_deadline_ = node_.now + stop_timeout;
+  node_.is_stopping = true;
   probes_.note_stopping();
   // Once the listener is closed, a successor may bind the path, and the file is then no longer this server's.
   sockets_.remove_local_path();

@@ -111,6 +111,7 @@ class Server {
   std::set<ClientId> postponed_;
   ClientId last_id_ = 0;
   std::optional<Ms> stop_deadline_;
+  Failover failover_;
 
   std::vector<char> read_buffer_;
   Buffer plaintext_;

@@ -28,6 +28,7 @@ class Reply {
   void status(std::string_view text) { line('+', text); }
   /// `text` begins with the error's code, such as "ERR". Line ends in it become spaces.
   void error(std::string_view text) { line('-', text); }
+  void null_array() { out_.append(is_resp3_ ? "_\r\n" : "*-1\r\n"); }
   void null() { out_.append(is_resp3_ ? "_\r\n" : "$-1\r\n"); }
 
   template <typename Integer>

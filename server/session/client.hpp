@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -23,6 +24,8 @@ inline constexpr std::string_view invalidation_channel = "__redis__:invalidate";
 enum class TrackingMode : std::uint8_t { off, reads, opt_in, opt_out, broadcast };
 
 struct Client {
+  using Names = std::set<std::string, std::less<>>;
+
   ClientId id = 0;
   Protocol protocol = Protocol::resp2;
   bool is_authenticated = false;
@@ -35,8 +38,8 @@ struct Client {
   TrackingMode tracking = TrackingMode::off;
   bool skips_own_writes = false;   ///< NOLOOP: the client's own writes do not invalidate its cache.
   bool overrides_caching = false;  ///< CLIENT CACHING applies to the next command or transaction.
-  bool is_subscribed = false;      ///< To `invalidation_channel`.
   ClientId redirect = 0;           ///< The client that receives this client's invalidations; 0: itself.
+  Names channels, patterns;        ///< Its subscriptions.
 
   // For CLIENT INFO.
   std::string name;
@@ -46,8 +49,9 @@ struct Client {
   std::chrono::milliseconds connected_at{};  ///< By the event loop's clock.
   std::chrono::milliseconds active_at{};
 
-  /// Whether the client expects only messages of its channel, and so may send only a few commands.
-  [[nodiscard]] bool only_listens() const { return is_subscribed && protocol == Protocol::resp2; }
+  [[nodiscard]] bool is_subscribed() const { return !channels.empty() || !patterns.empty(); }
+  /// Whether the client expects only messages of its channels, and so may send only a few commands.
+  [[nodiscard]] bool only_listens() const { return is_subscribed() && protocol == Protocol::resp2; }
 
   /// Whether the keys that the current command reads enter the tracking table.
   [[nodiscard]] bool tracks_reads() const {

@@ -140,7 +140,7 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
 
   node_.workspace.keys.clear();
   if (client.database != 0) node_.workspace.prefixed_keys.clear();
-  if (client.is_authenticated && !transaction && !client.overrides_caching && !client.is_subscribed &&
+  if (client.is_authenticated && !transaction && !client.overrides_caching && !client.is_subscribed() &&
       !node_.is_loading() && (!node_.locks.has_owners() || fetches_.is_mid_read())) {
     if (is_plain_get(request) && can_read_strings()) return serve_reads(input, out);
     if (const std::size_t size = serve_writes(input, out); size != 0) return size;
@@ -389,8 +389,22 @@ void Session::invalidate(std::optional<std::string_view> key) {
   transport_.wake();
 }
 
+void Session::publish(std::string_view channel, std::string_view message) {
+  // A client that reads nothing misses messages, instead of collecting them without a limit.
+  if (invalidations_.size() > node_.settings.max_buffer_bytes / 4) return;
+  Reply push{invalidations_, client.protocol};
+  const auto send = [&](std::initializer_list<std::string_view> words) {
+    push.push(words.size());
+    for (const std::string_view word : words) push.bulk(word);
+  };
+  if (client.channels.contains(channel)) send({"message", channel, message});
+  for (const std::string& pattern : client.patterns)
+    if (matches_glob(pattern, channel)) send({"pmessage", pattern, channel, message});
+  transport_.wake();
+}
+
 void Session::queue_invalidation(std::optional<std::string_view> key) {
-  if (client.protocol == Protocol::resp2 && !client.is_subscribed) return;
+  if (client.protocol == Protocol::resp2 && !client.channels.contains(invalidation_channel)) return;
   // One invalidation of all keys replaces a queue that has grown too long.
   if (invalidations_.size() > node_.settings.max_buffer_bytes / 4) {
     invalidations_ = {};

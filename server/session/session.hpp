@@ -128,6 +128,8 @@ class Session {
 
   /// Queues an invalidation of `key`, or of all keys, here or in the session that REDIRECT has named.
   void invalidate(std::optional<std::string_view> key);
+  /// Queues a message for each subscription that covers `channel`.
+  void publish(std::string_view channel, std::string_view message);
 
  private:
   // Each of these serves requests at the start of `input`, and returns the number of bytes consumed.
@@ -177,7 +179,7 @@ class Session {
   std::function<void()> interrupt_;  // Ends the wait of `reply_later` early.
   Buffer late_reply_;                // Of a job, or from `reply_later`.
   Buffer executing_;                 // The requests of a transaction that EXEC has started.
-  Buffer invalidations_;
+  Buffer invalidations_;             // And other messages to a subscriber.
   Overlap overlap_{node_, *this, waits_, fetches_, late_reply_};
   std::string violation_;
 };
