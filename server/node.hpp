@@ -15,6 +15,7 @@
 
 #include "server/config/settings.hpp"
 #include "server/failover.hpp"
+#include "server/keys/hash_rewrites.hpp"
 #include "server/keys/key_locks.hpp"
 #include "server/keys/keyspace.hpp"
 #include "server/keys/scans.hpp"
@@ -93,6 +94,7 @@ struct Node {
   std::size_t fetched_value_bytes = std::size_t{32} << 10;  ///< The largest value of recent fetches.
   bool is_stopping = false;
   Metrics metrics;
+  HashRewrites hash_rewrites;
   LimitedLog flush_log{LogLevel::info, 10, std::chrono::minutes{1}, "calls of FLUSHDB or FLUSHALL"};
   Workspace workspace;
   std::mt19937_64 random{std::random_device{}()};  ///< For RANDOMKEY and HRANDFIELD.

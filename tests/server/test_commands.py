@@ -214,3 +214,10 @@ def test_a_client_that_has_shut_down_its_side_gets_all_replies(client):
     client.socket.shutdown(socket.SHUT_WR)
     assert [client.read() for _ in range(102)] == ["OK", 1] + [b"x" * 100_000] * 100
     assert client.is_closed()
+
+
+def test_only_a_hash_whose_rewrites_send_much_is_logged(server, client):
+    client.pipeline([["HSET", f"small:{number // 2}", number, "." * 10_000] for number in range(400)])
+    assert "rewrites" not in server.log()
+    client.pipeline([["SELECT", 2], *(["HSET", "index\n", number, "." * 10_000] for number in range(100))])
+    assert server.log().count('the rewrites of the hash "index\\x0a" in database 2') == 1
