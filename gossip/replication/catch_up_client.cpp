@@ -200,6 +200,8 @@ void CatchUpClient::drop_some_unconfirmed(Now now) {
   if (link != nullptr && link->relays()) sender_.begin_relaying(*link);
   replica_.advance_watermarks(now, ended->promised.watermarks);
   on_watermarks_adopted(now, ended->promised.heard);
+  // Peers distrust this node's older values until they hear that its watermarks have passed their horizons.
+  for (const auto& [origin, peer] : links_.established()) digests_.send(now, *peer, Request::nothing);
   if (link != nullptr && link->streams.in_stream() == ended->promised.stream &&
       link->streams.in() == Link::In::requested)
     complete_catch_up(now, *link, link->streams.is_relay_requested());

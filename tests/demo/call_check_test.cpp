@@ -48,6 +48,7 @@ TEST_CASE("calls: keys in use survive the races of a hand-over", "[sim]") {
       {1816, "a stream stops right after a joiner's resync"},
       {2198, "a duplicate link ends a joiner's resync"},
       {102510344, "a key is offered back to a node that counts a paused joiner as its owner"},
+      {1149141304, "a decider doubts the lock that a joiner has just copied from it"},
   }));
   INFO("seed " << seed << ": " << race);
   CHECK_NOTHROW(geolru::sim::check_use(seed, nullptr));

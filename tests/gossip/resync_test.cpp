@@ -336,6 +336,25 @@ TEST_CASE("resync: a value that the sender may hold for lack of news is stored w
   CHECK(wires.get(a, "late") == "-");
 }
 
+TEST_CASE("resync: the source hears the new watermarks at once, so that it trusts the copied values",
+          "[resync]") {
+  Wires wires;
+  auto& node = wires.add();
+  auto& source = wires.stranger(node);
+  const Origin peer{77}, writer{78};
+  const Stamps forgotten{{writer, Hlc::at(wires.wall(node))}};
+  wires.say(source, hello_of(wires, node, peer));
+  wires.say(source, Digest{.watermarks = forgotten, .gc_horizons = forgotten});
+  REQUIRE(wires.run_until([&] { return takes_ask(source, Request::resync); }, 1s));
+  wires.say(source, Digest{.begins = 1, .requests = 1});
+  wires.say(source, Heartbeat{.stream = 1, .complete = true, .resync = true});
+  wires.run(5ms);
+  CHECK(heard(source, [&](const Received& message) {
+    const auto* digest = std::get_if<Digest>(&message);
+    return digest != nullptr && geolru::crdt::find_stamp(digest->watermarks, writer) == forgotten[0].second;
+  }));
+}
+
 TEST_CASE("resync: a load begun before it is not stored while it is pending", "[resync]") {
   Wires wires;
   auto& x = wires.add(forgetful());
