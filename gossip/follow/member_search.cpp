@@ -104,13 +104,13 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
   const auto* const members = std::get_if<Members>(&message);
   if (const auto* hello = std::get_if<Hello>(&message)) {
     contact_->hello = *hello;
-    if (const auto reason = hello->version < protocol_version_of_followers
-                                ? Words{"it is older than version 0.4"}
-                                : mismatch(*hello, options_, store_.options())) {
-      if (is_of_max_ttl(*reason))
+    if (const auto found = hello->version < protocol_version_of_followers
+                               ? Mismatch{Words{"it is older than version 0.4"}}
+                               : mismatch(*hello, options_, store_.options())) {
+      if (found->severity == Severity::error)
         outbox_.log(now, Severity::error, Topic::node_refused, contact_->target, "refuse ", contact_->target,
-                    ": ", *reason, remedy_for(*reason));
-      fail(now, *reason, true);
+                    ": ", found->reason, found->remedy);
+      fail(now, found->reason, true);
     }
   } else if (const auto* goodbye = std::get_if<Goodbye>(&message)) {
     fail(now, Words{Quoted{goodbye->reason}}, true);

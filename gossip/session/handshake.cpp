@@ -53,8 +53,8 @@ void Sessions::send_hello(Now now, Link& link) {
                            .other_max_ttl = rules.other_max_ttl});
 }
 
-std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
-                              const crdt::StoreOptions& rules) {
+std::optional<Mismatch> mismatch(const Hello& hello, const EngineOptions& options,
+                                 const crdt::StoreOptions& rules) {
   const auto differs = [](const Words& what, const auto& theirs, const auto& ours) {
     return Words{what, " differs: ", theirs, " there, ", ours, " here"};
   };
@@ -62,19 +62,28 @@ std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
     return lowest == highest ? Words{highest} : Words{lowest, " to ", highest};
   };
   if (hello.version < protocol_version_lowest || hello.version_lowest > protocol_version) {
-    return differs(Words{"protocol version"}, versions(hello.version_lowest, hello.version),
-                   versions(protocol_version_lowest, protocol_version));
+    return Mismatch{differs(Words{"protocol version"}, versions(hello.version_lowest, hello.version),
+                            versions(protocol_version_lowest, protocol_version))};
   }
   if (hello.cluster != options.cluster)
-    return differs(Words{"cluster"}, Quoted{hello.cluster}, Quoted{options.cluster});
+    return Mismatch{differs(Words{"cluster"}, Quoted{hello.cluster}, Quoted{options.cluster})};
   const auto max_ttl = [](const auto& of) {
     return Words{of.max_ttl,
                  of.other_max_ttl == Ms{0} ? Words{} : Words{" (other_max_ttl ", of.other_max_ttl, ")"}};
   };
-  if (!rules.max_ttls().agrees_with(hello.max_ttls()))
-    return differs(Words{"max_ttl"}, max_ttl(hello), max_ttl(rules));
-  if (hello.max_drift != rules.max_drift)
-    return differs(Words{"max_drift"}, hello.max_drift, rules.max_drift);
+  if (!rules.max_ttls().agrees_with(hello.max_ttls())) {
+    return Mismatch{
+        differs(Words{"max_ttl"}, max_ttl(hello), max_ttl(rules)),
+        Words{". The two sides miss each other's writes. Change max_ttl in two deploys: first set "
+              "other_max_ttl to the new value on all nodes, and then swap the two options"},
+        Severity::error};
+  }
+  if (hello.max_drift != rules.max_drift) {
+    return Mismatch{
+        differs(Words{"max_drift"}, hello.max_drift, rules.max_drift),
+        Words{". All nodes need the same value. If a deploy changes it, call clear() after the last "
+              "old node has stopped: old and new nodes miss each other's invalidations"}};
+  }
   return std::nullopt;
 }
 
@@ -83,8 +92,8 @@ void Sessions::on_hello(Now now, Link& link, const Hello& hello) {
     return reject(now, link, {&EngineStats::rejected_out_of_turn, "a second greeting"});
   link.session.on_hello(hello, hello.region == options_.region);
   link.clock.on_hello(now.steady, hello.wall);
-  if (const std::optional<Words> reason = mismatch(hello, options_, store_.options()))
-    return refuse_handshake(now, link, *reason);
+  if (const std::optional<Mismatch> found = mismatch(hello, options_, store_.options()))
+    return refuse_handshake(now, link, *found);
   if (hello.origin == store_.self()) {
     // This node has dialled itself. The accepting socket still replies, so that the dialling one notices too.
     if (!link.session.is_dialled()) send_hello(now, link);
@@ -104,29 +113,14 @@ void Sessions::on_hello(Now now, Link& link, const Hello& hello) {
   if (close_duplicates(now, link)) on_established(now, link);
 }
 
-bool is_of_max_ttl(const Words& reason) { return reason.text().starts_with("max_ttl"); }
-
-Words remedy_for(const Words& reason) {
-  if (is_of_max_ttl(reason)) {
-    return Words{
-        ". The two sides miss each other's writes. Change max_ttl in two deploys: first set "
-        "other_max_ttl to the new value on all nodes, and then swap the two options"};
-  }
-  if (!reason.text().starts_with("max_drift")) return Words{};
-  return Words{
-      ". All nodes need the same value. If a deploy changes it, call clear() after the last old node "
-      "has stopped: old and new nodes miss each other's invalidations"};
-}
-
-void Sessions::refuse_handshake(Now now, Link& link, const Words& reason) {
+void Sessions::refuse_handshake(Now now, Link& link, const Mismatch& found) {
   ++stats_.refused_handshakes;
-  const Words line{"refuse ", name_of(link), ": ", reason, remedy_for(reason)};
-  outbox_.log(now, is_of_max_ttl(reason) ? Severity::error : Severity::warning, Topic::node_refused, link,
-              line);
+  const Words line{"refuse ", name_of(link), ": ", found.reason, found.remedy};
+  outbox_.log(now, found.severity, Topic::node_refused, link, line);
   health_.on_refusal(now, line);
   // Send a hello even so. The peer then detects the mismatch itself, and can log both nodes' settings.
   if (!link.session.is_dialled()) send_hello(now, link);
-  outbox_.send(link, Goodbye{.reason = reason.text()});
+  outbox_.send(link, Goodbye{.reason = found.reason.text()});
   close_link(now, link, Ended::refused);
 }
 

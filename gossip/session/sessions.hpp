@@ -12,12 +12,16 @@
 
 namespace geolru::gossip {
 
-/// Returns why a node with these options cannot link with the hello's sender, or nullopt if it can.
-[[nodiscard]] std::optional<Words> mismatch(const Hello& hello, const EngineOptions& options,
-                                            const crdt::StoreOptions& rules);
-/// Both take a result of mismatch(). The remedy continues its sentence, and may be empty.
-[[nodiscard]] bool is_of_max_ttl(const Words& reason);
-[[nodiscard]] Words remedy_for(const Words& reason);
+/// Why two nodes cannot link.
+struct Mismatch {
+  Words reason;
+  Words remedy = Words{};  // Continues the reason's sentence.
+  Severity severity = Severity::warning;
+};
+
+/// Returns nullopt if a node with these options can link with the hello's sender.
+[[nodiscard]] std::optional<Mismatch> mismatch(const Hello& hello, const EngineOptions& options,
+                                               const crdt::StoreOptions& rules);
 
 class Sessions : Component {
  public:
@@ -94,7 +98,7 @@ class Sessions : Component {
   void resume(Now now, Link& link);
 
   void send_hello(Now now, Link& link);
-  void refuse_handshake(Now now, Link& link, const Words& reason);
+  void refuse_handshake(Now now, Link& link, const Mismatch& found);
   [[nodiscard]] bool close_duplicates(Now now, Link& link);
   void on_established(Now now, Link& link);
   void learn_from_hello(Now now, Link& link);
