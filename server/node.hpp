@@ -14,7 +14,6 @@
 #include <geolru/cache.hpp>
 
 #include "server/config/settings.hpp"
-#include "server/failover.hpp"
 #include "server/keys/hash_rewrites.hpp"
 #include "server/keys/key_locks.hpp"
 #include "server/keys/keyspace.hpp"

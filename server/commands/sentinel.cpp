@@ -3,6 +3,7 @@
 #include <array>
 
 #include "server/commands/table.hpp"
+#include "server/failover.hpp"
 
 namespace geolru::server {
 namespace {

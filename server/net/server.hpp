@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "server/failover.hpp"
 #include "server/net/connection.hpp"
 #include "server/net/http.hpp"
 #include "server/net/socket.hpp"
