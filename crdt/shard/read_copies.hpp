@@ -31,7 +31,7 @@ class ReadCopies {
   /// whole index even if no pass is due, and reports owned entries as well as copies.
   std::size_t collect(const Index& index, const ShardOptions& options, Evictor& evictor,
                       std::optional<std::size_t> looks, std::vector<KeyHash>& out);
-  /// Returns the latest tick of a use that no later pass will collect.
+  /// Returns the newest tick that passes have finished with. A use dated then is not reported again.
   [[nodiscard]] std::uint32_t last_reported_tick() const { return (began_ - 2) & ticks::mask; }
 
  private:

@@ -46,7 +46,7 @@ std::vector<crdt::Owners::Member> Ownership::live_members(Now now, bool with_dra
   std::vector<crdt::Owners::Member> members;
   if (options_.copies == 0) return members;
   members.reserve(links_.established().size() + 1);
-  // An older neighbour assigns the keys without zones, also while it joins or drains.
+  // All nodes must agree on the owners, so zones are ignored while any neighbour is too old to know them.
   const bool ignores_zones = links_.any_established([&](const Link& link) {
     return is_live_neighbour(now, link) && link.peer().version < protocol_version_of_zones;
   });

@@ -40,7 +40,8 @@ Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests
 /// for a node that has lost its last link, since new members may start meanwhile.
 void Backlog::note_strangers(Now now) {
   const bool is_linked = !links_.established().empty();
-  // Nodes that only dial cannot tell of others that have started since their common listener stopped.
+  // Nodes that only dial hear of each other through a listener. So after a listener's restart, the members
+  // that its first peers name may not be all, and it keeps every stub until the others have had time to dial.
   awaits_diallers_ = is_linked && now.steady - started_at_ < forming_time &&
                      !links_.any_established([](const Link& link) { return !link.peer().address.empty(); });
   has_linked_ = has_linked_ || is_linked;

@@ -26,7 +26,8 @@ void ReserveWatch::on_tick(Now now, bool is_ready, bool is_peer_absent) {
     estimate_tolerance({now.steady, static_cast<double>(held.live + held.stubs + held.stubs_dropped)},
                        held.stub_budget_bytes + std::min(reserve, ~held.stub_budget_bytes));
   }
-  // A store that overflows forgets many stubs at once. The free memory that this leaves is no recovery.
+  // A store that overflows forgets many stubs at once, and so falls below the threshold. The problem then
+  // stays until the peer is back, because that peer will have to drop values.
   const bool has_overflowed = is_low_ && held.stubs_dropped != stubs_dropped_when_low_;
   const bool is_filled = held.reserve_bytes != 0 && held.reserve_bytes >= reserve - reserve / 4;
   if (!is_low_) stubs_dropped_when_low_ = held.stubs_dropped;

@@ -63,7 +63,7 @@ void check_settings(BlockReader& in, std::string_view cluster, const crdt::Store
   const Ms max_drift{in.take<std::uint32_t>()};
   if (max_ttl > options.longest_ttl())
     reject_snapshot("it has another max_ttl: ", max_ttl, " there, ", options.longest_ttl(), " here");
-  // Nodes that differ in this setting do not link, so they have missed each other's writes.
+  // Nodes with another max_drift refuse to link, so the saved node has missed the writes of today's cluster.
   if (options.replicated && max_drift != options.max_drift)
     reject_snapshot("it has another max_drift: ", max_drift, " there, ", options.max_drift, " here");
 }

@@ -12,7 +12,7 @@ struct Changing {
   Changing(Ms own, Ms other)
       : store{{.capacity_bytes = 1 << 20, .max_ttl = own, .other_max_ttl = other}, Origin{1}} {}
 
-  /// Both return the lifetime of the new record.
+  /// These writes return the lifetime of the new record.
   Ms expire(Ms ttl, std::int64_t now, Renewal renewal = Renewal::full) {
     return run({.key = "k", .action = Action::expire, .ttl = ttl, .renewal = renewal}, now);
   }
