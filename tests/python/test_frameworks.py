@@ -307,6 +307,7 @@ def test_a_timeout_that_is_cut_is_reported_once(caplog):
         assert not caplog.records
         caches["default"].set("key", 1, 101)
         in_thread(lambda: caches["default"].add("other", 1, None)).result()
+        eventually(lambda: caplog.records)  # Another thread delivers the cache's log.
     assert caplog.text.count("cut to max_ttl") == 1
 
 
