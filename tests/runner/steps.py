@@ -208,6 +208,14 @@ def server_long(plan):
 
 
 @step("nightly")
+def apps(plan):
+    """Keystone, MediaWiki and Gitea, each in two regions"""
+    needs = plan.folder("build").build(*SERVER)
+    needs += plan.install("packages of the applications", "tests/apps/run build --prepare")
+    plan.campaign("applications", "tests/apps/run build", needs, by_last_line)
+
+
+@step("nightly")
 def packages(plan):
     """pip, FetchContent and wrap-git, each of which compiles the library again"""
     plan.campaign("pip", "tools/deps python && tests/python/run build --install test_install.py",

@@ -1,0 +1,86 @@
+"""Two regions with one geolru-server each, 80 ms apart."""
+import contextlib
+import time
+
+from harness import World
+from network import Network, routing_variables
+from rig import Failed, eventually
+
+NAMES = ("eu", "us")
+HOSTS = ("127.0.1.1", "127.0.2.1")
+# A region counts as lost after 3 s.
+LONG_CUT_SECONDS = 5
+# A write that arrives over 3 s late falls under other rules than one from the last moments of a cut.
+CUT_TAILS = (0, LONG_CUT_SECONDS)
+# The sweep after a cut starts one period late, and is brief in such a small store.
+SWEEP_SECONDS = 30
+# This exceeds the recipes' period, so a value with a shortened life expires meanwhile.
+HOLD_SECONDS = 6
+
+
+class Regions:
+    """`servers` has a Server of harness.py for each region. Closing `stack` stops them."""
+
+    def __init__(self, stack, build, folder, settings):
+        self._network = stack.enter_context(contextlib.closing(Network()))
+        world = World(build, folder)
+        stack.callback(world.stop)
+        (folder / "geolru-server.toml").write_text(settings, "utf-8")
+        addresses = [f"{host}:{self._network.port}" for host in HOSTS]
+        self.servers = []
+        for name, host, address in zip(NAMES, HOSTS, addresses):
+            self._network.add_host(host)
+            self.servers.append(world.start("--config", folder / "geolru-server.toml", "--region", name,
+                                            "--listen", address, "--seeds", ",".join(addresses),
+                                            environment=routing_variables(build, host)))
+        self.wait_until_caught_up()
+
+    def wait_until_caught_up(self):
+        """Returns when each server has all writes that the other made before this call."""
+        start = time.monotonic()
+
+        def has_caught_up(server):
+            elapsed_ms = (time.monotonic() - start) * 1000
+            return any(each["linked"] and not each["self"] and each["lag_ms"] is not None
+                       and each["lag_ms"] < elapsed_ms for each in server.members())
+        eventually(lambda: all(map(has_caught_up, self.servers)), "the regions to catch up", every=0.1)
+
+    @contextlib.contextmanager
+    def cut(self, tail):
+        """Separates the regions from before the block until `tail` s after it. Both keep the database."""
+        self.wait_until_caught_up()
+        with self._network.cut_off(2):
+            time.sleep(LONG_CUT_SECONDS)
+            yield
+            time.sleep(tail)
+        self.wait_until_caught_up()
+
+    def replace_server(self, region):
+        """Kills a region's server, and starts an empty one at the same address."""
+        server = self.servers[region]
+        server.kill()
+        server.start()
+        # A server holds commands on keys until it has caught up, or has given up on its seeds.
+        server.connect()("EXISTS", "key")
+
+
+def expect(what, seen, wanted):
+    if seen != wanted:
+        raise Failed(f"{what} is {seen!r}, but should be {wanted!r}")
+
+
+def settles(what, look, sites, wanted, within):
+    """Waits until `look` returns `wanted` for each region's site, and keeps doing so. Returns a remark."""
+    def look_everywhere():
+        time.sleep(0.5)
+        return {name: look(site) for name, site in zip(NAMES, sites)}
+
+    everywhere = dict.fromkeys(NAMES, wanted)
+    start = time.monotonic()
+    while (seen := look_everywhere()) != everywhere and time.monotonic() < start + within:
+        pass
+    settled = time.monotonic()
+    expect(f"after {settled - start:.0f} s, {what}", seen, everywhere)
+    while time.monotonic() < settled + HOLD_SECONDS:
+        expect(f"after it had settled, {what}", look_everywhere(), everywhere)
+    return f"settled in {settled - start:.1f} s"
