@@ -46,6 +46,7 @@ struct Amendment {
   EntryPlan plan;            ///< Its times count from `as_of`, or else from now.
   WallMs expires{};          ///< Includes the stale period.
   bool gets_first_ttl = false;
+  bool is_dropped = false;  ///< The record is a tombstone instead of the value. See key_rules.hpp.
 };
 
 /// Plans the record that follows `held`, which must be fresh. The record keeps the tags, the refresh time and

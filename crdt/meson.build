@@ -8,6 +8,7 @@ crdt_sources = files(
   'eviction/pool.cpp',
   'eviction/s3fifo.cpp',
   'eviction/sieve.cpp',
+  'key_rules.cpp',
   'memory/address_limit.cpp',
   'memory/address_range.cpp',
   'memory/arena.cpp',

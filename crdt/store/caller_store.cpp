@@ -42,6 +42,7 @@ bool CallerStore::may_be_wanted(KeyHash key_hash, WallMs wall) {
 
 Written CallerStore::set(std::string_view key, std::string_view value, Ms ttl, WallMs wall,
                          const EntryOptions& entry) {
+  if (has_rule(key)) return write_by_rule(key, value, ttl, wall, &entry);
   const EntryPlan plan{entry, Ms::zero(), ttl, options_.longest_ttl()};
   return set(draft(key, value, false, plan.attributes()), plan.ttl(), wall);
 }
@@ -49,6 +50,10 @@ Written CallerStore::set(std::string_view key, std::string_view value, Ms ttl, W
 std::optional<Written> CallerStore::set_if(const Expected& expected, std::string_view key,
                                            std::string_view value, Ms ttl, WallMs wall,
                                            const EntryOptions& entry) {
+  if (has_rule(key)) {
+    const Written written = write_by_rule(key, value, ttl, wall, &entry, &expected);
+    return written.stamp.hlc.is_zero() ? std::nullopt : std::optional{written};
+  }
   const EntryPlan plan{entry, Ms::zero(), ttl, options_.longest_ttl()};
   Draft prepared = draft(key, value, false, plan.attributes());
   // A failed attempt leaves the draft as it was.

@@ -60,6 +60,10 @@ struct Execution {
   /// Makes `expire` optional: it writes nothing if it adds less than this, or if a resync would then drop the
   /// value.
   std::optional<Ms> slack = std::nullopt;
+  /// The latest stamp that the write may get. After that time, the outcome is `moved`.
+  std::optional<Hlc> stamp_by = std::nullopt;
+  /// The time of a set that a follower repeats, from which its TTL and its key's rule count.
+  std::optional<Hlc> made_at = std::nullopt;
 };
 
 /// Identifies an atomic call or a confirmation. The calling node chooses a locally unique id.

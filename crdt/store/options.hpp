@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "crdt/eviction/policy.hpp"
+#include "crdt/key_rules.hpp"
 #include "crdt/limits.hpp"
 #include "crdt/max_ttls.hpp"
 #include "crdt/memory/epoch_domain.hpp"
@@ -33,6 +34,7 @@ struct StoreOptions {
   /// Default: one per 256 bytes of capacity, and at least 65,536.
   std::optional<std::size_t> follower_rows = std::nullopt;
   Ms other_max_ttl{};  ///< The `max_ttl` that other nodes may have during a change; 0: none.
+  KeyRules key_rules = {};
 
   [[nodiscard]] MaxTtls max_ttls() const { return {max_ttl, other_max_ttl}; }
   /// Returns the longest TTL that a record may have. `max_ttl` limits only this node's own callers.

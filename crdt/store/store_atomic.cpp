@@ -62,8 +62,9 @@ BlockRef copy_entry(const Incoming& record) {
 /// What an operation finds under its key.
 struct StoreCore::Sighting {
   std::optional<Meta> meta;
-  BlockRef entry;             // Null unless a read would hit it.
-  bool is_elsewhere = false;  // There is no entry here, but another node may have one.
+  BlockRef entry;                              // Null unless a read would hit it.
+  bool is_elsewhere = false;                   // There is no entry here, but another node may have one.
+  std::optional<KeyPast> past = std::nullopt;  // Set if the key's rule applies to the operation.
 
   [[nodiscard]] bool is_same(const Sighting& other) const {
     const bool is_same_write = meta && other.meta ? meta->stamp == other.meta->stamp : !meta && !other.meta;
@@ -86,13 +87,37 @@ StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const B
   return {meta, BlockRef::share(is_hit ? copy : nullptr)};
 }
 
+/// The shard must be locked.
+KeyPast StoreCore::past_of(Shard& shard, const LookupKey& key, KeyRule rule, const Tags& tags) const {
+  KeyPast past{
+      .rule = rule,
+      .group_erased = std::max(shard.cleared().as_of, erased_tags_.erased_at(tags)),
+      .unknown_up_to = std::max(options_.replicated ? gc_floor_.highest() : Hlc{}, shard.withheld_up_to()),
+      .late_news_at = late_news_at_.load(std::memory_order_relaxed)};
+  const Known known = shard.find(key);
+  if (!known) return past;
+  past.held = shard.meta_of(key, known);
+  past.is_doubtful =
+      shard.withholds(past.held->as_of) || (known.is_stub() && known.absence() == Absence::doubtful);
+  if (const Ms delay = known.is_stub() ? known.stub->arrived_after.get() : CoarseMs::max;
+      delay < CoarseMs::max)
+    past.came_by = past.held->stamp.hlc.ms() + delay + delay / 16;
+  return past;
+}
+
 Decision StoreCore::execute(const Operation& operation, const Execution& how, WallMs wall) {
   const LookupKey key = lookup_key(hash(operation.key), operation.key);
+  const KeyRule rule = options_.key_rules.of(operation.key);
   for (;;) {
     const WallMs now = clock_.now(wall);
     Shard& shard = shard_for(key.hash);
     std::unique_lock lock{shard.mutex};
-    const Sighting seen = sight(shard, key, how.copy, now);
+    Sighting seen = sight(shard, key, how.copy, now);
+    const bool is_set = operation.action == Action::set || (operation.action == Action::amend && !seen.entry);
+    if (is_set && rule != KeyRule::none) seen.past = past_of(shard, key, rule, operation.entry.tags);
+    // The caller of an update cannot see a hidden entry, and so expects none.
+    const bool is_hidden = seen.past && how.lacks_nothing && operation.condition == Condition::unchanged &&
+                           operation.seen == 0 && seen.entry && shard.hides(*seen.entry);
     // Records a read for the eviction policy, even if the operation is then declined.
     if (seen.entry) shard.evictor().note_read(*seen.entry);
     lock.unlock();
@@ -103,7 +128,10 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
     if (seen.entry && seen.entry->value().size() > how.value_bytes_max &&
         seen.meta->stamp != how.held_by_caller)
       return {.outcome = Outcome::too_large, .entry = seen.entry, .meta = seen.meta};
-    if (const auto outcome = rule_out(operation, seen.entry.get()))
+    if (how.stamp_by && clock_.tick(wall) >= *how.stamp_by) return {.outcome = Outcome::moved};
+    if (how.made_at && seen.past && seen.past->group_erased >= *how.made_at)
+      return {.outcome = Outcome::kept};
+    if (const auto outcome = rule_out(operation, is_hidden ? nullptr : seen.entry.get()))
       return {.outcome = *outcome, .entry = seen.entry, .meta = seen.meta};
     if (auto decision = try_write(operation, how, key, seen, wall)) return *std::move(decision);
   }
@@ -137,13 +165,26 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
   return planned;
 }
 
+Amendment StoreCore::plan_by_rule(const EntryPlan& wish, const KeyPast& past, const Execution& how,
+                                  WallMs wall) {
+  const WallMs now = how.made_at ? how.made_at->ms() : clock_.now(wall);
+  const AmendmentRules rules{options_.max_ttl,      options_.max_drift, self(), wall, now, {},
+                             options_.other_max_ttl};
+  Amendment planned = past.rule == KeyRule::database
+                          ? plan_database_set(wish, past, options_.key_rules.period, rules)
+                          : plan_session_set(wish, past, options_.replicated, rules);
+  if (!planned.as_of) planned.as_of = how.made_at;
+  return planned;
+}
+
 /// Returns nullopt, and changes nothing, if the key has changed since it was seen.
 std::optional<Decision> StoreCore::try_write(const Operation& operation, const Execution& how,
                                              const LookupKey& key, const Sighting& seen, WallMs wall) {
   std::optional<std::string> sum;
   if (operation.action == Action::increment && !(sum = sum_of(seen.entry.get(), operation.amount)))
     return Decision{.outcome = Outcome::declined, .entry = seen.entry, .meta = seen.meta};
-  const Amendment planned = plan_write(operation, seen, wall);
+  Amendment planned = plan_write(operation, seen, wall);
+  if (seen.past) planned = plan_by_rule(planned.plan, *seen.past, how, wall);
   if (how.slack && operation.action == Action::expire) {
     const Ms added = planned.expires - seen.meta->expires();
     const bool is_slight = added >= Ms::zero() && added < std::max(*how.slack, Ms{1});
@@ -153,7 +194,7 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
       return Decision{.outcome = Outcome::kept, .entry = seen.entry, .meta = seen.meta};
   }
 
-  const bool deletes = operation.action == Action::erase;
+  const bool deletes = operation.action == Action::erase || planned.is_dropped;
   Incoming record{.has_value = !deletes, .key = key.key, .attributes = planned.plan.attributes()};
   record.value = operation.action == Action::expire ? seen.entry->value() : sum ? *sum : operation.value;
   BlockRef block;
@@ -168,8 +209,12 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
     const std::uint64_t tag_erases = erased_tags_.count();
     if (is_clearing_.load(std::memory_order_acquire)) return std::nullopt;
     if (!sight(shard, key, seen.entry.get(), clock_.now(wall)).is_same(seen)) return std::nullopt;
+    // A write of the key may have come and been forgotten since the plan.
+    if (seen.past && !seen.meta && planned.as_of && may_lack_keys() && gc_floor_.covers(*planned.as_of))
+      return std::nullopt;
     if (planned.as_of) clock_.lift(*planned.as_of);
     const Stamp stamp{clock_.tick(wall), self()};
+    if (how.stamp_by && stamp.hlc > *how.stamp_by) return std::nullopt;
     // Starts over if a clear or tag erase may have an earlier stamp than this write but not be applied yet.
     // Both set `is_clearing_` before they tick the clock, so the tick above makes the flag visible. A clear
     // cannot reset the flag while this shard is locked. A tag erase can, so the erase count is compared too.
@@ -187,6 +232,7 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
       shard.evictor().note_read(*stored.block);
       decision.entry = BlockRef::share(stored.block);
     }
+    if (planned.is_dropped) session_sets_dropped_.fetch_add(1, std::memory_order_relaxed);
     decision.stamp = stamp;
     decision.meta = meta;
     decision.wake = written.wake;

@@ -71,6 +71,7 @@ void StoreCore::for_each(const std::function<void(const Outgoing&)>& visit) {
 StoreStats StoreCore::stats() {
   StoreStats sum;
   sum.capacity_bytes = options_.capacity_bytes;
+  sum.session_sets_dropped = session_sets_dropped_.load(std::memory_order_relaxed);
   sum.too_large = too_large_.load(std::memory_order_relaxed);
   sum.bytes = bytes_.load(std::memory_order_relaxed);
   sum.reserve_bytes = reserve_->taken();

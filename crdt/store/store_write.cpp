@@ -10,11 +10,36 @@ namespace geolru::crdt {
 /// the steps for attributes, loads, erases and conditions, and keeps most of the write in registers.
 [[gnu::flatten, gnu::noinline]] Written StoreCore::write_value(const LookupKey& key, std::string_view value,
                                                                Ms ttl, WallMs wall) {
+  if (!options_.key_rules.empty() && has_rule(key.key)) [[unlikely]]
+    return write_by_rule(key.key, value, ttl, wall);
   return write(key, make_block(key, value, false), false, ttl, wall);
 }
 
 [[gnu::flatten, gnu::noinline]] Written StoreCore::write_draft(Draft&& draft, Ms ttl, WallMs wall) {
   return write(draft.key, std::move(draft.block), false, ttl, wall);
+}
+
+[[gnu::noinline]] bool StoreCore::has_rule(std::string_view key) const {
+  return options_.key_rules.of(key) != KeyRule::none;
+}
+
+/// The record of such a key depends on the one that it replaces, so the set runs as an operation. Returns
+/// like `write`.
+[[gnu::noinline]] Written StoreCore::write_by_rule(std::string_view key, std::string_view value, Ms ttl,
+                                                   WallMs wall, const EntryOptions* entry,
+                                                   const Expected* expected) {
+  Operation set{.key = key, .action = Operation::Action::set, .value = value, .ttl = ttl};
+  Execution how{.lacks_nothing = true};
+  if (entry != nullptr) set.entry = *entry;
+  if (expected != nullptr && !(how.stamp_by = expected->stamp_by)) {
+    set.condition = Operation::Condition::unchanged;
+    set.seen = identify_entry(expected->entry);
+    set.keeps_expiry = expected->keeps_expiry;
+    how.copy = expected->entry;
+  }
+  const Decision decision = execute(set, how, wall);
+  const Meta meta = decision.meta.value_or(Meta{});
+  return {decision.stamp, meta.expires(), decision.wake, meta.deleted, meta.as_of};
 }
 
 /// The caller must hold no guard: a large copy takes milliseconds, in which no thread could free a block.
@@ -68,7 +93,7 @@ StoreCore::Stored StoreCore::put_own(Shard& shard, const Meta& meta, const Looku
                                       .absence = is_too_large ? Absence::too_large : Absence::never_came,
                                       .streams = Streams::writers});
   if (is_too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
-  written = {meta.stamp, meta.expires(), note_change(key.place)};
+  written = {meta.stamp, meta.expires(), note_change(key.place), meta.deleted, meta.as_of};
   return {put, meta.stamp};
 }
 

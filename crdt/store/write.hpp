@@ -17,6 +17,8 @@ struct Written {
   Stamp stamp;
   WallMs expires{};
   bool wake = false;
+  bool is_erase = false;  ///< Also true for a set that its key's rule has dropped.
+  Hlc as_of = {};
 };
 
 /// The outcome of a load that was stored, with a reference to its entry.

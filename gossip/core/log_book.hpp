@@ -56,6 +56,8 @@ enum class Topic : std::uint8_t {
   resync,
   values_dropped,  // A resync dropped values.
   reserve_low,
+  key_rules,
+  rows_swept,
   cleared,
   audit,
   key_list,  // A peer did not list its keys.

@@ -19,7 +19,7 @@ constexpr Ms part_time{250};
 void Following::list_answered(Now now, const Call& call, const FollowerUpdate& answer) {
   const crdt::Operation operation = call.operation.view();
   if (is<errand::Decide>(call.errand)) {
-    if (!call.is_listed() || !answer.record) {
+    if (!call.is_listed() || !answer.record || answer.record->meta.as_of.is_zero()) {
       if (operation.action > crdt::Operation::Action::expire) listed_.drop_value(call.hash);
       return;
     }
@@ -27,10 +27,13 @@ void Following::list_answered(Now now, const Call& call, const FollowerUpdate& a
     record.meta.stamp = answer.write;
     return listed_.add_answered(now, record);
   }
-  const crdt::EntryPlan plan{operation.entry, Ms::zero(), operation.ttl, store_.options().max_ttl};
-  for (const crdt::Meta& written : answer.notices)
+  for (const crdt::Meta& written : answer.notices) {
+    // The key's rule may have backdated a set, or have made an erase of it.
+    const Ms age = written.stamp.hlc.ms() - written.as_of.ms();
+    const crdt::EntryPlan plan{operation.entry, age, operation.ttl, Ms{written.ttl_ms}};
     listed_.add_answered(
         now, {written, !written.deleted, operation.key, operation.value, 0, false, plan.attributes()});
+  }
 }
 
 /// Lists a write that no member has answered, with the member's wall time at the call.

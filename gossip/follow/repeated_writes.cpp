@@ -11,7 +11,7 @@ bool RepeatedWrites::may_be_lacked(const Stamp& write) const {
   });
 }
 
-bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record) {
+bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record, std::vector<crdt::Meta>& stored) {
   const crdt::Meta& meta = record.meta;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
   if (replica_.covers(meta.stamp) || (held && crdt::compare({.meta = held->meta}, record) >= 0)) {
@@ -21,6 +21,15 @@ bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record) {
         store_.revive(record, replica_.rules_for_follower(), now.wall) == crdt::Applied::stored;
     if (held && !is_revived && may_be_lacked(held->meta.stamp)) store_.forward(meta.hash);
     return true;
+  }
+  // A rule may have put a recent set below a GC horizon, where its stub would end the session on all nodes.
+  if (record.has_value && store_.has_rule(record.key) && meta.as_of <= replica_.highest_gc_horizon()) {
+    crdt::Incoming set = record;
+    set.meta.as_of = meta.stamp.hlc;
+    if (!store_.options().max_ttls().is_unlimited(Ms{meta.ttl_ms}))
+      set.meta.ttl_ms =
+          static_cast<std::uint32_t>(std::max(meta.expires() - meta.stamp.hlc.ms(), Ms{1}).count());
+    return write_unanswered(now, set, Origin::none, stored);
   }
   const auto admitted = store_.clock().admit(meta.stamp.hlc, now.wall);
   if (!admitted) return false;
@@ -42,10 +51,11 @@ bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record) {
 /// so either of the two may win.
 bool RepeatedWrites::may_be_stub_of(Now now, const crdt::Meta& held, const crdt::Incoming& set,
                                     Origin sent_to) {
-  return set.has_value && held.stamp.origin == sent_to && held.as_of == held.stamp.hlc &&
-         held.as_of <= set.meta.stamp.hlc && held.ttl_ms == set.meta.ttl_ms &&
+  const bool is_alike =
+      store_.has_rule(set.key) || (held.as_of == held.stamp.hlc && held.ttl_ms == set.meta.ttl_ms);
+  return set.has_value && held.stamp.origin == sent_to && is_alike && held.stamp.hlc <= set.meta.stamp.hlc &&
          store_.wanted(held.hash, now.wall) == held.version() &&
-         held.as_of > replica_.rules_for_follower().unsafe_up_to;
+         held.stamp.hlc > replica_.rules_for_follower().unsafe_up_to;
 }
 
 bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_to,
@@ -55,13 +65,30 @@ bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_t
   if (!store_.clock().admit(meta.as_of, now.wall)) return false;
   if (meta.as_of.ms() + store_.options().longest_ttl() <= store_.clock().now(now.wall)) return true;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
-  if (held && held->meta.as_of >= meta.as_of) {
+  const bool has_rule = set.has_value && store_.has_rule(set.key);
+  // The sets of a key with a rule compete as of earlier times, so only their stamps show their order.
+  if (const Hlc held_at = !held      ? Hlc{}
+                          : has_rule ? held->meta.stamp.hlc
+                                     : held->meta.as_of;
+      held && held_at >= meta.as_of) {
     if (held->block || !may_be_stub_of(now, held->meta, set, sent_to)) {
       if (may_be_lacked(held->meta.stamp)) store_.forward(meta.hash);
       return true;
     }
     // The value is not put back under the stub's stamp, since other nodes may hold another value under it.
-    meta.as_of = crdt::load_time_after(held->meta.as_of);
+    meta.as_of = crdt::load_time_after(held_at);
+  }
+  if (has_rule && may_store(now, set, held, replica_.highest_gc_horizon())) {
+    const crdt::EntryOptions entry = crdt::options_of(crdt::Attributes{set.attributes}, Ms{meta.ttl_ms});
+    const crdt::Operation operation{.key = set.key,
+                                    .action = crdt::Operation::Action::set,
+                                    .value = set.value,
+                                    .ttl = std::max(Ms{meta.ttl_ms} - entry.stale_for, Ms{1}),
+                                    .entry = entry};
+    const crdt::Decision made =
+        store_.execute(operation, {.lacks_nothing = true, .made_at = meta.as_of}, now.wall);
+    if (made.meta) stored.push_back(*made.meta);
+    return true;
   }
   // The stamp need not be taken under the shard's lock, because watermarks are ticked by this same engine.
   meta.stamp = {store_.clock().tick(now.wall), store_.self()};

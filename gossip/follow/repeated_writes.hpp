@@ -16,8 +16,9 @@ class RepeatedWrites : Component {
   RepeatedWrites(Context& context, Replica& replica) : Component{context}, replica_{replica} {}
 
   /// Merges the very same record that a member once made of the write. Returns false, and changes nothing,
-  /// if the record cannot be merged, as when its stamp is too far ahead of this node's clock.
-  [[nodiscard]] bool merge_answered(Now now, const crdt::Incoming& record);
+  /// if the record cannot be merged, as when its stamp is too far ahead of this node's clock. A
+  /// set of a key with a rule may need a new record, which is added to `stored`.
+  [[nodiscard]] bool merge_answered(Now now, const crdt::Incoming& record, std::vector<crdt::Meta>& stored);
   /// Writes a set that no member has answered as this node's own record, backdated to `set.meta.as_of`. Adds
   /// that record to `stored` if the store took the value. Returns false like merge_answered(). `sent_to` is
   /// the member that may have executed the set.

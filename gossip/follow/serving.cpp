@@ -14,9 +14,9 @@ constexpr std::size_t served_bytes_max = std::size_t{256} << 20;
 constexpr std::size_t confirmations_per_follower_max = 64;
 constexpr const char* came_too_late = "its write has come too late";
 
-crdt::Meta record_of(crdt::KeyHash hash, const crdt::Written& written, bool is_erase) {
-  const auto ttl_ms = static_cast<std::uint32_t>((written.expires - written.stamp.hlc.ms()).count());
-  return {hash, written.stamp, written.stamp.hlc, ttl_ms, is_erase};
+crdt::Meta record_of(crdt::KeyHash hash, const crdt::Written& written) {
+  const auto ttl_ms = static_cast<std::uint32_t>((written.expires - written.as_of.ms()).count());
+  return {hash, written.stamp, written.as_of, ttl_ms, written.is_erase};
 }
 
 }  // namespace
@@ -110,7 +110,7 @@ void Serving::write(Now now, Follower& follower, const FollowerCall& call) {
     const auto written = caller_store_.set_if({.stamp_by = call.time}, operation.key, operation.value,
                                               operation.ttl, now.wall, operation.entry);
     if (!written) return followers_.close(now, follower, came_too_late);
-    update.notices.push_back(record_of(store_.hash(operation.key), *written, false));
+    update.notices.push_back(record_of(store_.hash(operation.key), *written));
   } else {
     for (const crdt::KeyHash hash : std::get<errand::Erase>(call.errand).hashes)
       update.notices.push_back(erase_for(now, follower, hash));
@@ -123,11 +123,11 @@ void Serving::write(Now now, Follower& follower, const FollowerCall& call) {
 
 /// Erases a key, a tag or everything, and returns the tombstone.
 crdt::Meta Serving::erase_for(Now now, const Follower& follower, crdt::KeyHash hash) {
-  if (hash != crdt::clear_hash) return record_of(hash, caller_store_.erase({}, hash, now.wall), true);
+  if (hash != crdt::clear_hash) return record_of(hash, caller_store_.erase({}, hash, now.wall));
   clear_log_.log_news(now);  // An earlier clear is not this follower's.
   const crdt::Written written = caller_store_.clear(now.wall);
   clear_log_.log_news(now, &follower.name);
-  return record_of(hash, written, true);
+  return record_of(hash, written);
 }
 
 void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetition& part) {
@@ -138,7 +138,7 @@ void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetitio
   for (const crdt::Incoming& record : part.records) {
     const bool keeps_time =
         record.meta.stamp.origin != follower.origin
-            ? repeated_.merge_answered(now, record)
+            ? repeated_.merge_answered(now, record, update.notices)
             : !record.meta.deleted && repeated_.write_unanswered(now, record, part.sent_to, update.notices);
     if (keeps_time) continue;
     // An unanswered erase gets a new stamp, so that it also removes what was computed from the old value in

@@ -132,6 +132,8 @@ Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& receive
     // is not relayed if it was sent ahead of a running catch-up (`early`); the catch-up delivers it again.
     const bool is_doubted = record.meta.as_of <= rules.unsafe_up_to && stamp.hlc > rules.unsafe_up_to;
     rules.relay = link.relays() && !(received.early && record.has_value && is_doubted);
+    if (!store_.options().key_rules.empty() && catch_up_client_.ever_caught_up())
+      replica_.note_if_late(now, stamp);
     const auto admitted = store_.clock().admit(stamp.hlc, now.wall);
     const crdt::Applied applied =
         admitted ? replica_.take(now, link, record, *admitted, rules, received.late) : crdt::Applied::refused;

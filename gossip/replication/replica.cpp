@@ -149,6 +149,12 @@ bool Replica::take_handed(Now now, const Link& link, const crdt::Incoming& recor
              : take_news(now, link, record, is_late);
 }
 
+void Replica::note_if_late(Now now, const Stamp& write) {
+  if (now.wall - write.hlc.ms() <= crdt::write_late_after || covers(write)) return;
+  store_.note_late_news(now.wall);
+  if (late_writes_.size() < limits::digest_rows_max) crdt::raise_stamp(late_writes_, write.origin, write.hlc);
+}
+
 void Replica::advance_own_to(Now now, Hlc at) {
   recent_writers_.insert(store_.self());
   if (!is_quarantined()) watermarks_.advance(store_.self(), at, now.steady);

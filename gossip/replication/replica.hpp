@@ -93,6 +93,10 @@ class Replica : Component {
   [[nodiscard]] bool revive(Now now, const Link& link, const crdt::Incoming& record, Revival how);
   /// Merges a value that a neighbour hands over, like a fetched one. Returns true if the value was stored.
   bool take_handed(Now now, const Link& link, const crdt::Incoming& record, bool is_late = false);
+  /// Called before a peer's record is merged, if keys have rules. Those depend on writes that arrive late.
+  void note_if_late(Now now, const Stamp& write);
+  /// Returns the newest such write of each origin since the last call.
+  [[nodiscard]] Stamps take_late_writes() { return std::exchange(late_writes_, {}); }
   /// Returns a counter that rises whenever this node learns of a write without keeping its value. It is zero
   /// only if the node has every value that it was ever sent, unless has_evicted().
   [[nodiscard]] std::uint64_t values_lacked() const {
@@ -157,6 +161,7 @@ class Replica : Component {
   PerLink<PeerHorizons> peers_{links_};
   std::set<Origin> recent_writers_;
   Stamps expected_gc_horizons_;
+  Stamps late_writes_;
   std::uint64_t values_stubbed_ = 0;
   bool has_evicted_ = false;
   SteadyMs store_updated_at_{};  // When the store was last given the watermarks.

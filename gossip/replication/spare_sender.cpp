@@ -113,7 +113,9 @@ void SpareSender::advance_scan(Now now) {
     const crdt::Meta& meta = record.meta;
     // A loaded value has no token, and its source still has it. A value that this node has evicted is offered
     // all the same, because the answer shows that the stream has delivered it.
-    const bool is_load = meta.as_of != meta.stamp.hlc;
+    const bool may_have_rule =
+        record.block ? store_.has_rule(record.block->key()) : !store_.options().key_rules.empty();
+    const bool is_load = meta.as_of != meta.stamp.hlc && !may_have_rule;
     if (meta.stamp.origin == store_.self() && !meta.deleted && !is_load && meta.expires() > now.wall)
       queue(now, {.meta = meta});
   }

@@ -50,7 +50,8 @@ void Sessions::send_hello(Now now, Link& link) {
                            .compresses = options_.compresses,
                            .serves = options_.serves_followers,
                            .zone = options_.zone,
-                           .other_max_ttl = rules.other_max_ttl});
+                           .other_max_ttl = rules.other_max_ttl,
+                           .key_rules = rules.key_rules.fingerprint()});
 }
 
 std::optional<Mismatch> mismatch(const Hello& hello, const EngineOptions& options,
@@ -150,6 +151,12 @@ void Sessions::on_established(Now now, Link& link) {
   if (!std::exchange(ever_linked_, true)) {
     outbox_.log(now, Severity::info, Topic::joined, link, "joined cluster ", Quoted{options_.cluster}, " by ",
                 name_of(link));
+  }
+  if (link.peer().key_rules != store_.options().key_rules.fingerprint()) {
+    outbox_.log(
+        now, Severity::warning, Topic::key_rules, link, name_of(link),
+        " has other database_keys or session_keys. Each member applies its own lists to its sets, so give "
+        "all members the same");
   }
   // Send this node's membership record, unless the hello already contained it.
   const Member* own = cluster_.membership.find(store_.self());

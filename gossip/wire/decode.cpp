@@ -83,6 +83,7 @@ Hello decode_one(schema::Hello::Reader from) {
   to.serves = from.getServes();
   to.zone = name(from.getZone());
   to.other_max_ttl = Ms{from.getOtherMaxTtlMs()};
+  to.key_rules = from.getKeyRules();
   return to;
 }
 

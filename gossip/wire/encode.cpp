@@ -203,6 +203,7 @@ Frame encode_one(const Hello& hello) {
     to.setFollows(hello.follows);
     to.setServes(hello.serves);
     to.setOtherMaxTtlMs(to_u32(hello.other_max_ttl));
+    to.setKeyRules(hello.key_rules);
     if (!hello.zone.empty()) to.setZone(text(hello.zone));
   });
 }

@@ -105,6 +105,7 @@ struct Hello {
   bool serves = false;    ///< The sender is a member that accepts followers.
   std::string zone = {};  ///< Empty if the sender has none.
   Ms other_max_ttl{};
+  std::uint64_t key_rules = 0;  ///< See crdt::KeyRules::fingerprint().
 
   [[nodiscard]] crdt::MaxTtls max_ttls() const { return {max_ttl, other_max_ttl}; }
 };

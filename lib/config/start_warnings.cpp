@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <fstream>
 
+#include "crdt/text.hpp"
+
 namespace geolru {
 namespace {
 
@@ -63,6 +65,16 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
     lines.emplace_back(
         "zone is set, but copies is 1, so a full region loses the keys of a zone that fails; "
         "set copies to 2 on all members");
+  }
+  for (const auto& [name, items] :
+       {std::pair{"database_keys", &options.database_keys}, {"session_keys", &options.session_keys}}) {
+    if (options.follow && !items->empty())
+      lines.push_back(std::string{name} + " is set on a follower, but only the lists of its member count");
+    for (const std::string& item : *items) {
+      if (item.size() > 2 && item.find_first_of(" *") < item.size() - 1)
+        lines.push_back(name + (" has " + text::quote(item)) +
+                        ", which is one literal prefix and no pattern; commas separate the items");
+    }
   }
   return lines;
 }

@@ -56,6 +56,7 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
     {"expirations", "Values dropped because they had expired."},
     {"stubs_dropped", "Stubs forgotten early for lack of memory."},
     {"shards_walked", "Shards scanned for catch-ups."},
+    {"session_sets_dropped", "Sets that were dropped because their session had just been erased."},
     {"loads", "Keys passed to a loader."},
     {"loads_empty", "Loads that found no value."},
     {"loads_failed", "Loads that failed or returned a value that is too long."},

@@ -196,7 +196,11 @@ inline std::vector<Message> all() {
       Digest{.request = Request::report},
       Digest{.begins = 1, .testimony = {true, 3, Ms{90'000}, {origin(2), origin(9)}, {origin(4)}}},
       Members{.members = {{.origin = origin(3), .stamp = hlc(1), .left = true, .returns = true}}},
-      Hello{.max_ttl = Ms{1}, .origin = origin(1), .zone = "eu-west-1a", .other_max_ttl = Ms{2}},
+      Hello{.max_ttl = Ms{1},
+            .origin = origin(1),
+            .zone = "eu-west-1a",
+            .other_max_ttl = Ms{2},
+            .key_rules = 3},
       Members{.members = {{.origin = origin(4), .stamp = hlc(1), .zone = "eu-west-1a"}}},
       Digest{.absent = {{"ap", WallMs{Ms{1'600'000'000'000}}}, {"us-east", WallMs{}}}},
       plain_records(5),
@@ -425,7 +429,7 @@ class Text {
     line("hello", m.version, m.max_ttl.count(), m.max_drift.count(), n(m.origin), n(m.wall));
     line(m.cluster, '|', m.region, '|', m.name, '|', m.address, '|', m.seen_as);
     line(m.member_stamp.raw, m.lifetime.count(), n(m.began), m.origins_hash, m.version_lowest, m.capacity);
-    line(m.identity, m.compresses, m.zone, m.other_max_ttl.count());
+    line(m.identity, m.compresses, m.zone, m.other_max_ttl.count(), m.key_rules);
   }
   void add(const Goodbye& m) { line("goodbye", m.leaving, m.reason); }
   void add(const Members& m) {

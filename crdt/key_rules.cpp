@@ -1,0 +1,86 @@
+#include "crdt/key_rules.hpp"
+
+#include <algorithm>
+
+#include "crdt/max_ttls.hpp"
+#include "crdt/mix.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+/// Returns the longest time that `wish` may live after a backdated version. It keeps an entry without a TTL
+/// recognisable as such.
+Ms lifetime_from(Hlc as_of, const EntryPlan& wish, const AmendmentRules& rules) {
+  const MaxTtls max_ttls{rules.max_ttl, rules.other_max_ttl};
+  if (max_ttls.is_unlimited(wish.ttl())) return wish.ttl();
+  const Ms longest = wish.ttl() > rules.max_ttl ? max_ttls.longest() : rules.max_ttl;
+  return max_ttls.limited(std::min(rules.now - as_of.ms() + wish.ttl(), longest));
+}
+
+Amendment backdated(Hlc as_of, Ms lifetime, const EntryPlan& wish, WallMs now) {
+  const EntryOptions entry = options_of(Attributes{wish.attributes()}, wish.ttl());
+  const EntryPlan plan{entry, std::max(now - as_of.ms(), Ms{0}), wish.ttl() - entry.stale_for, lifetime};
+  return {as_of, plan, as_of.ms() + plan.ttl()};
+}
+
+}  // namespace
+
+/// The longest match is also a prefix of the last item that is not above the key. So each round either finds
+/// it, or shortens the key to what the two have in common.
+KeyRule KeyRules::find(std::string_view key) const {
+  for (auto item = prefixes_.upper_bound(key); item != prefixes_.begin(); item = prefixes_.upper_bound(key)) {
+    const auto& [prefix, rule] = *--item;
+    if (key.starts_with(prefix)) return rule;
+    key = {key.begin(), std::ranges::mismatch(key, prefix).in1};
+  }
+  return KeyRule::none;
+}
+
+std::uint64_t KeyRules::fingerprint() const {
+  std::uint64_t sum = 0;
+  for (const auto& [prefix, rule] : prefixes_) sum += mix(hash_content(prefix) + static_cast<unsigned>(rule));
+  return sum;
+}
+
+/// The set competes as of one period ago, so it loses to an erase that is still on its way. After a more
+/// recent write, it has to compete later than that. Its row may then be old, so it ends one period after that
+/// write.
+Amendment plan_database_set(const EntryPlan& wish, const KeyPast& past, Ms period,
+                            const AmendmentRules& rules) {
+  const Hlc known = std::max(past.held.value_or(Meta{}).as_of, past.group_erased);
+  const Hlc as_of = load_time_after(std::max({known, past.unknown_up_to, Hlc::at(rules.now - period)}));
+  Ms lifetime = lifetime_from(as_of, wish, rules);
+  if (known.ms() > rules.now - period) lifetime = std::min(lifetime, known.ms() + period - as_of.ms());
+  return backdated(as_of, std::max(lifetime, Ms{1}), wish, rules.now);
+}
+
+Amendment plan_session_set(const EntryPlan& wish, const KeyPast& past, bool is_replicated,
+                           const AmendmentRules& rules) {
+  const Amendment ordinary{std::nullopt, wish, rules.now + wish.ttl()};
+  const Meta held = past.held.value_or(Meta{});
+  // A clear ends only the sessions that existed, or it would block every login. A tombstone with an odd
+  // version is no erase, but a load that found nothing.
+  const bool is_group_erased = past.held && past.group_erased >= held.as_of;
+  if (is_group_erased || (held.deleted && held.as_of.raw % 2 == 0)) {
+    const Hlc erase = std::max(held.as_of, past.group_erased);
+    // Requests may have read the session until a late erase arrived.
+    const WallMs came_by = std::min(past.late_news_at, is_group_erased ? WallMs::max() : past.came_by);
+    if (rules.now >= std::max(erase.ms(), came_by) + logout_final_for) return ordinary;
+    // The set repeats the erase, so that it has a stamp to confirm, and yet beats no later login.
+    const EntryPlan tombstone{{}, Ms{0}, rules.max_ttl, rules.max_ttl};
+    return {.as_of = Hlc{(erase.raw | 1) + 1}, .plan = tombstone, .is_dropped = true};
+  }
+  if (!is_replicated) return ordinary;
+  if (past.held && !held.deleted && !past.is_doubtful) {
+    const AmendmentWish save{.changes_value = true, .ttl = wish.ttl(), .renewal = Renewal::full};
+    const Amendment amended = plan_amendment(held, {}, save, rules);
+    return amended.as_of ? backdated(*amended.as_of, amended.plan.ttl(), wish, rules.now) : ordinary;
+  }
+  if (past.unknown_up_to.is_zero()) return ordinary;
+  // This node may have forgotten the session, so the set must still lose to a logout that is on its way.
+  const Hlc recently = Hlc::at(rules.now - std::min(logout_final_for, rules.max_ttl / 2));
+  const Hlc as_of = load_time_after(std::max({held.as_of, past.group_erased, past.unknown_up_to, recently}));
+  return backdated(as_of, lifetime_from(as_of, wish, rules), wish, rules.now);
+}
+
+}  // namespace geolru::crdt
