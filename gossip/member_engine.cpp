@@ -235,6 +235,7 @@ void MemberEngine::wake(Now now) {
   if (is_due(Timer::audits)) r.auditor.resume(now);
   if (is_due(Timer::handover)) r.handover_sender.pump_if_due(now);
   if (is_due(Timer::protection)) r.handover_receiver.protect_some(now);
+  if (is_due(Timer::rows)) row_sweep_.on_tick(now);
   settle(now);
   r.sender.pump_all(now);
   if (is_due(Timer::spares)) {

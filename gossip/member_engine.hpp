@@ -7,6 +7,7 @@
 #include "gossip/fetch/key_lister.hpp"
 #include "gossip/follow/serving.hpp"
 #include "gossip/replication/reserve_watch.hpp"
+#include "gossip/replication/row_sweep.hpp"
 #include "gossip/session/incarnation.hpp"
 
 namespace geolru::gossip {
@@ -102,6 +103,7 @@ class MemberEngine final : public Engine, Component {
   Incarnation incarnation_;
   Deciding deciding_{*state_, cluster_, replication_, fetcher_, sessions_};
   ReserveWatch reserve_watch_{*state_};
+  RowSweep row_sweep_{*state_, cluster_, replication_.replica};
   KeyLister key_lister_{*state_};
   ReadReports read_reports_{*state_, cluster_.ownership, fetcher_};
   FollowerLinks followers_{*state_, cluster_, replication_, sessions_};

@@ -36,6 +36,7 @@ engine_sources = files(
   'replication/restoration.cpp',
   'replication/resume_token.cpp',
   'replication/resync.cpp',
+  'replication/row_sweep.cpp',
   'replication/sender.cpp',
   'replication/sender_early.cpp',
   'replication/sender_heartbeats.cpp',

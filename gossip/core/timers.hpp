@@ -26,6 +26,7 @@ enum class Timer : std::uint8_t {
   reservations,  ///< Releases keys that were reserved for an atomic call's retry, if the retry is late.
   waiters,       ///< Asks peers for the watermarks that callers wait for, or times those waits out.
   spares,        ///< Resumes sending neighbours spare copies of the writes that callers are waiting for.
+  rows,          ///< Looks for lost regions, and resumes the scan for the rows that were set during a cut.
   reads,         ///< Resumes the scan for recently read keys, which are reported to their owners.
   followers,     ///< On a member: attaches followers, sends them heartbeats and checks their timeouts.
   grants,        ///< On a member: times out followers' loads, and their waits for another caller's load.

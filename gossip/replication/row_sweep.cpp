@@ -1,0 +1,131 @@
+#include "gossip/replication/row_sweep.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace geolru::gossip {
+namespace {
+
+constexpr Ms watch_interval{250};
+/// A longer gap between two ticks means that this node has stalled.
+constexpr Ms stalled_after = crdt::write_late_after / 2;
+/// A scan spreads the erases of a whole store over this time, but makes at least 100 in a second.
+constexpr Ms sweep_time{60'000};
+constexpr std::size_t erases_per_tick_min = 25;
+constexpr std::size_t keys_per_step = 512;
+
+}  // namespace
+
+void RowSweep::on_tick(Now now) {
+  if (now.steady >= watched_at_ + watch_interval) {
+    watch(now);
+    if (!scan_) begin_scan_if_due(now);
+    erases_left_ = scan_ ? scan_->erases_per_tick : 0;
+  }
+  timers_.set(Timer::rows, watched_at_ + watch_interval);
+  if (!scan_ || erases_left_ == 0) return;
+  const crdt::Listing page =
+      store_.list(scan_->position, std::min(erases_left_, keys_per_step), {}, now.wall);
+  for (const crdt::Listed& entry : page.entries) erase_if_suspect(now, entry.key);
+  scan_->position = page.next;
+  if (page.next != 0) return timers_.schedule_by(Timer::rows, now.steady + Ms{1});
+  if (const std::uint64_t erased = std::exchange(scan_, std::nullopt)->erased; erased != 0) {
+    outbox_.log(now, Severity::info, Topic::rows_swept, std::string_view{}, "erased ", erased,
+                " values of database_keys that were set during a cut; they will be loaded again");
+  }
+}
+
+void RowSweep::watch(Now now) {
+  const WallMs time = store_.clock().now(now.wall);
+  // A node that has stalled wrote nothing meanwhile. Like one that joins, it has lost no region.
+  const bool has_stalled = now.steady - std::exchange(watched_at_, now.steady) > stalled_after;
+  const Members members = cluster_.freshness.running_members();
+  std::map<std::string_view, WallMs> newest;
+  for (const Member* member : members)
+    newest[member->region] = std::max(newest[member->region], cluster_.watermarks.of(member->origin).ms());
+  std::erase_if(regions_, [&](const auto& row) {
+    const std::optional<Loss>& loss = row.second.loss;
+    return loss ? time - loss->since > store_.options().retention() && !newest.contains(row.first)
+                : has_stalled || !newest.contains(row.first);
+  });
+  for (auto& [name, region] : regions_) {
+    if (region.loss && !region.loss->has_this_side_written)
+      region.loss->has_this_side_written = has_this_side_written(members, *region.loss);
+  }
+  for (const auto& [name, heard] : newest) {
+    const auto known = regions_.find(name);
+    if (time - heard > crdt::write_late_after) {
+      if (known == regions_.end() || known->second.loss) continue;
+      Members lost = members;
+      std::erase_if(lost, [&](const Member* member) { return member->region != known->first; });
+      known->second.loss = note_loss(lost, heard, time);
+    } else if (known == regions_.end()) {
+      regions_.emplace(name, Region{});
+    } else if (known->second.loss && cluster_.freshness.is_caught_up(now)) {
+      ended_.push_back(*std::exchange(known->second, {.loss = {}, .back_at = time}).loss);
+      ended_.back().sweep_at = now.steady + store_.options().key_rules.period;
+    }
+  }
+  for (const auto& [origin, stamp] : replica_.take_late_writes()) {
+    if (stamp > crdt::find_stamp(known_at_loss_, origin)) news_at_ = time;
+  }
+  std::erase_if(known_at_loss_, [&](const auto& row) { return cluster_.watermarks.of(row.first).is_zero(); });
+}
+
+/// `heard` is the newest watermark of the region's `members`. Those that fell silent long before do not
+/// count.
+RowSweep::Loss RowSweep::note_loss(const Members& members, WallMs heard, WallMs time) {
+  Loss loss{.since = heard, .noticed_at = time};
+  for (const Member* member : members) {
+    crdt::raise_stamp(known_at_loss_, member->origin, store_.newest(member->origin));
+    const WallMs watermark = cluster_.watermarks.of(member->origin).ms();
+    if (heard - watermark <= timing::unreachable_after) loss.since = std::min(loss.since, watermark);
+  }
+  return loss;
+}
+
+/// Another member is known to be on this side only once the loss was noticed, and while it is not lost
+/// itself.
+bool RowSweep::has_this_side_written(const Members& members, const Loss& loss) {
+  return store_.newest(store_.self()).ms() > loss.since ||
+         std::ranges::any_of(members, [&](const Member* member) {
+           const auto region = regions_.find(member->region);
+           return region != regions_.end() && !region->second.loss &&
+                  region->second.back_at < loss.noticed_at &&
+                  store_.newest(member->origin).ms() > loss.noticed_at;
+         });
+}
+
+void RowSweep::begin_scan_if_due(Now now) {
+  for (; !ended_.empty() && ended_.front().sweep_at <= now.steady; ended_.pop_front()) {
+    const Loss& loss = ended_.front();
+    if (!loss.has_this_side_written || news_at_ < loss.noticed_at) continue;
+    scan_ = {.since = scan_ ? std::min(scan_->since, loss.since) : loss.since,
+             .until = store_.clock().now(now.wall) - (now.steady - loss.sweep_at),
+             .erases_per_tick = std::max<std::size_t>(store_.stats().live / (sweep_time / watch_interval),
+                                                      erases_per_tick_min)};
+  }
+}
+
+/// The erase competes just after the value, so it loses to every later set.
+void RowSweep::erase_if_suspect(Now now, std::string_view key) {
+  const crdt::KeyRules& rules = store_.options().key_rules;
+  const auto held = rules.of(key) == crdt::KeyRule::database ? store_.peek(store_.hash(key)) : std::nullopt;
+  if (!held || !held->block) return;
+  // A touch renews the stamp, so the version tells when the value was set.
+  const WallMs set_at = std::min(held->meta.stamp.hlc.ms(), held->meta.as_of.ms() + rules.period);
+  if (set_at < scan_->since || set_at > scan_->until) return;
+  const Hlc as_of = crdt::load_time_after(held->meta.as_of);
+  store_.clock().lift(as_of);
+  const Hlc stamp = store_.clock().tick(now.wall);
+  const auto ttl_ms = static_cast<std::uint32_t>(store_.options().max_ttl.count());
+  static_cast<void>(replica_.apply(now,
+                                   {.meta = {held->meta.hash, {stamp, store_.self()}, as_of, ttl_ms, true}},
+                                   store_.clock().admit(stamp, stamp.ms()).value(),
+                                   {.provenance = crdt::Provenance::written, .forwards = true}));
+  timers_.now(Timer::pump);
+  ++scan_->erased;
+  erases_left_ -= std::min<std::size_t>(erases_left_, 1);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,66 @@
+// gossip/replication/row_sweep.hpp – after a cut, erases the values of `database_keys` that were set during
+// it. Such a value may come from a replica that had stopped, and yet beat the other side's erase of its key.
+// Not thread-safe: the engine serialises all calls.
+//
+// A region is *lost* while none of its other members has a recent watermark. One period after this node has
+// caught up with it, a scan erases the values that were set since the loss. That costs loads in all regions,
+// so it is paced, and needs writes on both sides. An outage or a freeze therefore erases nothing.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "gossip/cluster/cluster_state.hpp"
+#include "gossip/replication/replica.hpp"
+
+namespace geolru::gossip {
+
+class RowSweep : Component {
+ public:
+  RowSweep(Context& context, const ClusterState& cluster, Replica& replica)
+      : Component{context}, cluster_{cluster}, replica_{replica} {
+    if (store_.options().replicated && !store_.options().key_rules.empty()) timers_.now(Timer::rows);
+  }
+
+  /// Called at Timer::rows.
+  void on_tick(Now now);
+
+ private:
+  struct Loss {
+    WallMs since;  // This node has all writes that the region made before.
+    WallMs noticed_at;
+    bool has_this_side_written = false;
+    SteadyMs sweep_at{};
+  };
+  /// A region that this process has been up to date with.
+  struct Region {
+    std::optional<Loss> loss;
+    WallMs back_at{};
+  };
+  struct Scan {
+    WallMs since, until;
+    std::size_t erases_per_tick = 0;
+    std::uint64_t position = 0, erased = 0;
+  };
+  using Members = std::vector<const Member*>;
+
+  void watch(Now now);
+  [[nodiscard]] Loss note_loss(const Members& members, WallMs heard, WallMs time);
+  [[nodiscard]] bool has_this_side_written(const Members& members, const Loss& loss);
+  void begin_scan_if_due(Now now);
+  void erase_if_suspect(Now now, std::string_view key);
+
+  const ClusterState& cluster_;
+  Replica& replica_;
+  SteadyMs watched_at_{};
+  std::map<std::string, Region, std::less<>> regions_;
+  std::deque<Loss> ended_;  // The losses whose sweep is not yet due, or waits for a running scan.
+  Stamps known_at_loss_;    // The newest write of each lost member that had arrived.
+  WallMs news_at_{};        // When a late write beyond those last arrived.
+  std::optional<Scan> scan_;
+  std::size_t erases_left_ = 0;  // Until the next call of watch().
+};
+
+}  // namespace geolru::gossip
