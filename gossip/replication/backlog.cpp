@@ -226,14 +226,21 @@ void Backlog::update_acknowledged(Now now) {
       (pressure.level == Level::high && now.steady - acknowledged_at_ >= timing::store_update_interval);
   if (!by_absent && links_.established().empty()) {
     acknowledged_.reset();
+    waiting_.clear();
   } else if (is_due) {
     // `needed` is the middle of the period for which the store has all stubs. Peers that have acknowledged
     // less are asked for their watermarks now, so that they answer before the store has to drop stubs.
     const WallMs oldest = pressure.horizon.ms();
     const Hlc needed = Hlc::at(oldest + (store_.clock().now(now.wall) - oldest) / 2);
-    acknowledged_ = std::make_shared<const Stamps>(acknowledged_by_all(now, by_absent, needed));
+    waiting_.emplace_back(now.steady,
+                          std::make_shared<const Stamps>(acknowledged_by_all(now, by_absent, needed)));
     acknowledged_at_ = now.steady;
-  } else if (!acknowledged_) {
+  }
+  // The rules for keys need a tombstone for a while after it has arrived, even if memory is short.
+  const Ms delay = store_.options().key_rules.empty() ? Ms{0} : crdt::logout_final_for;
+  for (; !waiting_.empty() && waiting_.front().first + delay <= now.steady; waiting_.pop_front())
+    acknowledged_ = waiting_.front().second;
+  if (!acknowledged_ && (by_absent || !links_.established().empty())) {
     // Start with an empty table, which only makes the store keep more stubs. The real table takes origins ×
     // links steps to compute, so it is built only when memory for stubs runs short.
     acknowledged_ = std::make_shared<const Stamps>();

@@ -12,6 +12,7 @@
 //     and at most for a membership record's lifetime, unless this node has never reached anybody.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -77,6 +78,8 @@ class Backlog : Component {
   std::map<std::string, Awaited> regions_;
   std::shared_ptr<const Stamps> acknowledged_;  // The argument of the last Store::keep_unacknowledged().
   SteadyMs acknowledged_at_{};
+  std::deque<std::pair<SteadyMs, std::shared_ptr<const Stamps>>>
+      waiting_;  // Its successors, with their times.
 
   std::vector<crdt::Streamed> streamed_;   // The argument of the last Store::keep_unsent(), by shard.
   std::vector<std::uint64_t> checkpoint_;  // How far all links had sent each ring at `checkpoint_at_`.
