@@ -14,6 +14,7 @@
 #include <geolru/config.hpp>
 
 #include "server/config/setting_names.hpp"
+#include "server/keys/databases.hpp"
 #include "server/log.hpp"
 #include "server/net/socket.hpp"
 #include "server/resp/words.hpp"
@@ -259,6 +260,8 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
 }
 
 void complete(Settings& settings) {
+  settings.cache.database_keys = stored_prefixes("database_keys", settings.cache.database_keys);
+  settings.cache.session_keys = stored_prefixes("session_keys", settings.cache.session_keys);
   if (!settings.password_file.empty()) {
     if (!settings.password.empty()) throw std::invalid_argument{"set password or password_file, not both"};
     settings.password = read_password(settings.password_file);

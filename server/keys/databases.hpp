@@ -5,8 +5,10 @@
 #pragma once
 
 #include <charconv>
+#include <stdexcept>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace geolru::server {
 
@@ -38,6 +40,28 @@ inline constexpr std::string_view reserved_tag_prefix = "geolru:db";
 [[nodiscard]] inline std::string_view client_key(std::string_view stored) {
   if (!is_reserved(stored)) return stored;
   return stored.substr(stored.find(':', reserved_prefix.size()) + 1);
+}
+
+/// Translates the items of a setting such as `database_keys`, where `db2/cache:` is `cache:` in database 2.
+[[nodiscard]] inline std::vector<std::string> stored_prefixes(const std::string& setting,
+                                                              const std::vector<std::string>& items) {
+  std::vector<std::string> prefixes;
+  for (const std::string& item : items) {
+    const std::size_t slash = item.starts_with("db") ? item.find_first_not_of("0123456789", 2) : 0;
+    const bool names_database = slash > 2 && slash < item.size() && item[slash] == '/';
+    unsigned database = names_database ? database_count : 0;
+    if (names_database) std::from_chars(item.data() + 2, item.data() + slash, database);
+    if (database >= database_count)
+      throw std::invalid_argument{setting + " names " + item.substr(0, slash) +
+                                  ", but the last database is db15"};
+    const std::string prefix = database_prefix(database) + item.substr(names_database ? slash + 1 : 0);
+    // Database 0 has no prefix of its own, so it is all keys that do not begin like the others.
+    const bool is_whole_zero = names_database && (prefix.empty() || prefix == "*");
+    for (int first = 0; is_whole_zero && first < 0xff; ++first)
+      prefixes.push_back({static_cast<char>(first), '*'});
+    if (!is_whole_zero) prefixes.push_back(prefix);
+  }
+  return prefixes;
 }
 
 }  // namespace geolru::server
