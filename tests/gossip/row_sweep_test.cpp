@@ -1,0 +1,56 @@
+// tests/gossip/row_sweep_test.cpp – the limits of the sweep after a cut, and members whose lists differ.
+#include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+struct TwoRegionsWithRows {
+  static Setup setup_in(const char* region) {
+    Setup setup = roomy();
+    setup.engine.region = region;
+    setup.store.key_rules.add("row", geolru::crdt::KeyRule::database);
+    return setup;
+  }
+  TwoRegionsWithRows() { wires.run(3s); }
+
+  void set_rows(std::size_t count) {
+    for (std::size_t i = 0; i < count; ++i)
+      near.store->set("row" + std::to_string(i), "old", 1h, wires.wall(near));
+  }
+  [[nodiscard]] std::size_t rows() const { return near.store->stats().live; }
+
+  Wires wires;
+  Wires::Node& near = wires.add(setup_in("near"));
+  Wires::Node& far = wires.add(joining({&near}, setup_in("far")));
+};
+
+TEST_CASE_METHOD(TwoRegionsWithRows,
+                 "sweep: it needs writes on both sides, and takes a minute for all entries", "[sweep]") {
+  const bool has_far_written = GENERATE(false, true);
+  wires.cut(near, far);
+  wires.run(5s);
+  set_rows(12'000);
+  if (has_far_written) wires.erase(far, "other");
+  wires.run(5s);
+  wires.heal();
+  const bool begins = wires.run_until([&] { return rows() < 12'000; }, 30s);
+  REQUIRE(begins == has_far_written);
+  if (!begins) return;
+  wires.run(10s);
+  CHECK(rows() > 12'000 - 2 * 2'200);  // Each of the two nodes erases a sixth.
+  wires.run(55s);
+  CHECK(rows() == 0);
+  CHECK(near.logged("values of database_keys that were set during a cut"));
+}
+
+TEST_CASE_METHOD(TwoRegionsWithRows, "sweep: members warn if their lists differ", "[sweep]") {
+  CHECK_FALSE(near.logged("has other database_keys"));
+  const Wires::Node& plain = wires.add(joining({&near}));
+  wires.run(1s);
+  CHECK(near.logged("has other database_keys"));
+  CHECK(plain.logged("has other database_keys"));
+}
+
+}  // namespace
+}  // namespace geolru::gossip

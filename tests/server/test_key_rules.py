@@ -1,0 +1,60 @@
+"""database_keys and session_keys, for clients that only GET, SET and DEL."""
+import time
+
+from aged import AgedServers
+from rig import eventually
+from test_aged_region import settle
+
+PERIOD = 3
+
+
+def life_after_del(client, database, key):
+    return client.pipeline([["SELECT", database], ["DEL", key], ["SET", key, 1, "EX", 60], ["TTL", key]])[-1]
+
+
+def test_an_item_can_name_a_database(world):
+    client = world.start("--database-keys", "db2/cache:, db0/*", "--session-keys", "db3/",
+                         "--session-keys", "s:").connect()
+    assert 0 < life_after_del(client, 2, "cache:1") <= PERIOD
+    assert 0 < life_after_del(client, 0, "any") <= PERIOD
+    assert life_after_del(client, 3, "any") == life_after_del(client, 0, "s:1") == -2
+    assert life_after_del(client, 2, "s:1") == life_after_del(client, 1, "cache:1") == 60
+    status, output = world.check("--database-keys", "db16/")
+    assert status != 0 and "the last database is db15" in output
+
+
+def test_commands_keep_their_answers(world):
+    server = world.start_region(2, "--http", "any", "--database-keys", "row:", "--session-keys", "s:")[0]
+    client = server.connect()
+    for key in "row:1", "s:1":
+        assert client.pipeline([["SET", key, 1], ["SET", key, 2], ["TTL", key]]) == ["OK", "OK", -1]
+        assert client.pipeline([["SET", key, 3, "EX", 60], ["SET", key, 4, "KEEPTTL"], ["TTL", key],
+                                ["GETDEL", key]]) == ["OK", "OK", 60, b"4"]
+    for command in ["SET", "s:1", 1], ["SET", "s:1", 1, "NX"], ["SET", "s:1", 1, "EXAT", 2 ** 31]:
+        assert client(*command) == "OK"
+    assert client.pipeline([["HSET", "s:1", "user", "ada"], ["EXISTS", "s:1"]]) == [1, 0]
+    assert server.metric("session_sets_dropped_total") == 4
+
+
+def test_a_cut_of_an_aged_cluster_costs_only_the_rows_that_were_set_in_it(pytestconfig, tmp_path):
+    flags = "--database-keys", "row:", "--session-keys", "s:", "--copies", 2, "--fetch-timeout", "20s"
+    with AgedServers(pytestconfig.getoption("build"), tmp_path, flags=flags) as cluster:
+        near, far = (region[0].connect() for region in cluster.regions)
+        rows, calm, ended, kept = ([f"{name}:{number}" for number in range(10)]
+                                   for name in ("row", "row:calm", "s:ended", "s:kept"))
+        near.pipeline([["SET", key, "kept"] for key in calm + ended + kept])
+        settle(cluster)
+        time.sleep(2)
+        with cluster.cut_off(1):
+            near("DEL", *rows, *ended)
+            time.sleep(PERIOD + 2)
+            far.pipeline([["SET", key, "old"] for key in rows] + [["SET", key, "in"] for key in ended + kept])
+            cluster.restart(cluster.regions[0][2], is_crash=True)
+            with cluster.regions[1][2].frozen():
+                time.sleep(2)
+        eventually(lambda: far("EXISTS", *ended) == 0, "the logouts to arrive")
+        far.pipeline([["SET", key, "in"] for key in ended])
+        cluster.wait_until_warm()
+        eventually(lambda: far("EXISTS", *rows) == near("EXISTS", *rows) == 0, "the sweep")
+        for client in near, far:
+            assert client("MGET", *ended, *kept, *calm) == [None] * 10 + [b"in"] * 10 + [b"kept"] * 10
