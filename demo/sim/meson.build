@@ -46,6 +46,7 @@ sim_sources = files(
   'report.cpp',
   'restore_checker.cpp',
   'room_check.cpp',
+  'rules_check.cpp',
   'swarm.cpp',
   'trace.cpp',
   'transcript.cpp',

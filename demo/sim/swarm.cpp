@@ -22,6 +22,7 @@
 #include "demo/sim/late_joiner.hpp"
 #include "demo/sim/outage_check.hpp"
 #include "demo/sim/room_check.hpp"
+#include "demo/sim/rules_check.hpp"
 #include "demo/sim/use_check.hpp"
 
 namespace geolru::sim {
@@ -279,7 +280,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   Cluster cluster{faults, options.transcript};
   if (options.recorder) options.recorder->watch(cluster.world());
   bool keeps_flapping = false;
-  CheckOutcome calls, room, database, use, zone, long_cut;
+  CheckOutcome calls, room, database, use, zone, long_cut, rules;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
@@ -302,12 +303,13 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     if (faults.seed % 8 == 3) room = check_room(faults, options.transcript);
     if (faults.seed % 4 == 1) zone = check_zone_loss(faults.seed, options.transcript);
     if (faults.seed % 8 == 6) long_cut = check_long_cut(faults.seed, options.transcript);
+    if (faults.seed % 2 == 1) rules = check_rules(faults.seed, options.transcript);
     outcome.ok = true;
   } catch (const Violation& violation) {
     outcome.problem = violation.what();
   }
   outcome.transcript ^= cluster.transcript_hash() ^ calls.transcript ^ room.transcript ^ database.transcript ^
-                        use.transcript ^ zone.transcript ^ long_cut.transcript;
+                        use.transcript ^ zone.transcript ^ long_cut.transcript ^ rules.transcript;
   outcome.tally = tally_of(cluster);
   outcome.tally.emplace_back("atomic calls checked", calls.checked);
   outcome.tally.emplace_back("uses of kept keys checked in full regions", use.checked);
@@ -315,6 +317,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   outcome.tally.emplace_back("old rows checked against their erases", database.checked);
   outcome.tally.emplace_back("sessions checked after the loss of a zone", zone.checked);
   outcome.tally.emplace_back("sessions checked after a long cut", long_cut.checked);
+  outcome.tally.emplace_back("reads and bystanders checked under rules for keys", rules.checked);
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }
