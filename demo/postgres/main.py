@@ -4,6 +4,7 @@ import contextlib
 import signal
 import sys
 
+import django_rows
 import odd_changes
 import old_rows
 import verification
@@ -26,6 +27,7 @@ def main() -> int:
         databases = Databases(stack, link)
         if arguments.only != "verify":
             passed &= old_rows.show(databases, link, rows)
+            passed &= django_rows.show(databases, link, rows)
         if arguments.only != "rows":
             passed &= verification.show(databases, nodes, checks)
         if arguments.only != "verify":

@@ -52,11 +52,11 @@ class Service:
         return self._cache.wait_applied(token, timeout=0)
 
 
-_services: dict[int, Service] = {}  # By process id.
+_services: dict[int, object] = {}  # By process id.
 
 
-def _open_service(dsn: str, options: dict[str, Any]) -> None:
-    _services[os.getpid()] = Service(dsn, options)
+def _open_service(kind: type, dsn: str, options: dict[str, Any]) -> None:
+    _services[os.getpid()] = kind(dsn, options)
 
 
 def _call_service(method: Callable[..., Any], *arguments: object) -> Any:
@@ -64,12 +64,12 @@ def _call_service(method: Callable[..., Any], *arguments: object) -> Any:
 
 
 class Process:
-    """Runs a Service in a process of its own, which `stack` ends."""
+    """Runs a service of some `kind` in a process of its own, which `stack` ends."""
 
-    def __init__(self, stack: contextlib.ExitStack, dsn: str, **options: Any) -> None:
+    def __init__(self, stack: contextlib.ExitStack, dsn: str, kind: type = Service, **options: Any) -> None:
         self._pool = stack.enter_context(concurrent.futures.ProcessPoolExecutor(
             1, multiprocessing.get_context("spawn")))
-        self._pool.submit(_open_service, dsn, options).result()
+        self._pool.submit(_open_service, kind, dsn, options).result()
 
     def call(self, method: Callable[..., Any], *arguments: object) -> Any:
         return self._pool.submit(_call_service, method, *arguments).result()
