@@ -9,6 +9,8 @@ namespace {
 constexpr Ms watch_interval{250};
 /// A longer gap between two ticks means that this node has stalled.
 constexpr Ms stalled_after = crdt::write_late_after / 2;
+/// Unless it is cut off, a new member is heard of within this time.
+constexpr Ms heard_of_within{1'000};
 /// A scan spreads the erases of a whole store over this time, but makes at least 100 in a second.
 constexpr Ms sweep_time{60'000};
 constexpr std::size_t erases_per_tick_min = 25;
@@ -49,21 +51,25 @@ void RowSweep::watch(Now now) {
                 : has_stalled || !newest.contains(row.first);
   });
   for (auto& [name, region] : regions_) {
-    if (region.loss && !region.loss->has_this_side_written)
-      region.loss->has_this_side_written = has_this_side_written(members, *region.loss);
+    if (!region.loss) continue;
+    Loss& loss = *region.loss;
+    loss.has_this_side_written = loss.has_this_side_written || has_this_side_written(members, loss);
+    for (const Member* member : members) {
+      if (member->region == name && time - member->began <= heard_of_within)
+        loss.restarted_at = std::min(loss.restarted_at, member->began);
+    }
   }
   for (const auto& [name, heard] : newest) {
-    const auto known = regions_.find(name);
-    if (time - heard > crdt::write_late_after) {
-      if (known == regions_.end() || known->second.loss) continue;
-      Members lost = members;
-      std::erase_if(lost, [&](const Member* member) { return member->region != known->first; });
-      known->second.loss = note_loss(lost, heard, time);
-    } else if (known == regions_.end()) {
-      regions_.emplace(name, Region{});
-    } else if (known->second.loss && cluster_.freshness.is_caught_up(now)) {
-      ended_.push_back(*std::exchange(known->second, {.loss = {}, .back_at = time}).loss);
+    if (time - heard <= crdt::write_late_after) regions_[std::string{name}].heard = heard;
+  }
+  for (auto& [name, region] : regions_) {
+    if (time - region.heard > crdt::write_late_after) {
+      if (!region.loss) region.loss = note_loss(name, region.heard, time);
+    } else if (region.loss && cluster_.freshness.is_caught_up(now)) {
+      if (has_written_while_lost(members, name, *region.loss)) news_at_ = time;
+      ended_.push_back(*std::exchange(region.loss, std::nullopt));
       ended_.back().sweep_at = now.steady + store_.options().key_rules.period;
+      region.back_at = time;
     }
   }
   for (const auto& [origin, stamp] : replica_.take_late_writes()) {
@@ -72,14 +78,16 @@ void RowSweep::watch(Now now) {
   std::erase_if(known_at_loss_, [&](const auto& row) { return cluster_.watermarks.of(row.first).is_zero(); });
 }
 
-/// `heard` is the newest watermark of the region's `members`. Those that fell silent long before do not
-/// count.
-RowSweep::Loss RowSweep::note_loss(const Members& members, WallMs heard, WallMs time) {
+/// Members that have left, or fell silent long before the region, do not move the beginning of the loss.
+RowSweep::Loss RowSweep::note_loss(std::string_view region, WallMs heard, WallMs time) {
   Loss loss{.since = heard, .noticed_at = time};
-  for (const Member* member : members) {
-    crdt::raise_stamp(known_at_loss_, member->origin, store_.newest(member->origin));
-    const WallMs watermark = cluster_.watermarks.of(member->origin).ms();
-    if (heard - watermark <= timing::unreachable_after) loss.since = std::min(loss.since, watermark);
+  for (const auto& [origin, member] : cluster_.membership.all()) {
+    if (member.region != region || origin == store_.self()) continue;
+    crdt::raise_stamp(known_at_loss_, origin, store_.newest(origin));
+    if (member.began > heard) loss.restarted_at = std::min(loss.restarted_at, member.began);
+    const WallMs watermark = cluster_.watermarks.of(origin).ms();
+    if (!member.left && heard - watermark <= timing::unreachable_after)
+      loss.since = std::min(loss.since, watermark);
   }
   return loss;
 }
@@ -94,6 +102,14 @@ bool RowSweep::has_this_side_written(const Members& members, const Loss& loss) {
                   region->second.back_at < loss.noticed_at &&
                   store_.newest(member->origin).ms() > loss.noticed_at;
          });
+}
+
+/// Called when a region is back.
+bool RowSweep::has_written_while_lost(const Members& members, std::string_view region, const Loss& loss) {
+  return std::ranges::any_of(members, [&](const Member* member) {
+    return member->region == region && member->began + heard_of_within < loss.restarted_at &&
+           store_.newest(member->origin) > crdt::find_stamp(known_at_loss_, member->origin);
+  });
 }
 
 void RowSweep::begin_scan_if_due(Now now) {

@@ -4,7 +4,7 @@
 //
 // A region is *lost* while none of its other members has a recent watermark. One period after this node has
 // caught up with it, a scan erases the values that were set since the loss. That costs loads in all regions,
-// so it is paced, and needs writes on both sides. An outage or a freeze therefore erases nothing.
+// so it is paced, and needs writes on both sides. An outage therefore erases nothing.
 #pragma once
 
 #include <deque>
@@ -32,10 +32,13 @@ class RowSweep : Component {
     WallMs since;  // This node has all writes that the region made before.
     WallMs noticed_at;
     bool has_this_side_written = false;
+    // When a member began that was heard of at once. It and later ones have ended an outage, not a cut.
+    WallMs restarted_at = WallMs::max();
     SteadyMs sweep_at{};
   };
   /// A region that this process has been up to date with.
   struct Region {
+    WallMs heard;  // The last recent watermark of any of its members, which may since have been replaced.
     std::optional<Loss> loss;
     WallMs back_at{};
   };
@@ -47,8 +50,10 @@ class RowSweep : Component {
   using Members = std::vector<const Member*>;
 
   void watch(Now now);
-  [[nodiscard]] Loss note_loss(const Members& members, WallMs heard, WallMs time);
+  [[nodiscard]] Loss note_loss(std::string_view region, WallMs heard, WallMs time);
   [[nodiscard]] bool has_this_side_written(const Members& members, const Loss& loss);
+  [[nodiscard]] bool has_written_while_lost(const Members& members, std::string_view region,
+                                            const Loss& loss);
   void begin_scan_if_due(Now now);
   void erase_if_suspect(Now now, std::string_view key);
 
@@ -58,7 +63,7 @@ class RowSweep : Component {
   std::map<std::string, Region, std::less<>> regions_;
   std::deque<Loss> ended_;  // The losses whose sweep is not yet due, or waits for a running scan.
   Stamps known_at_loss_;    // The newest write of each lost member that had arrived.
-  WallMs news_at_{};        // When a late write beyond those last arrived.
+  WallMs news_at_{};        // When a write beyond those was last found to have been held up.
   std::optional<Scan> scan_;
   std::size_t erases_left_ = 0;  // Until the next call of watch().
 };

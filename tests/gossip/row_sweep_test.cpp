@@ -31,8 +31,8 @@ TEST_CASE_METHOD(TwoRegionsWithRows,
   wires.cut(near, far);
   wires.run(5s);
   set_rows(12'000);
-  if (has_far_written) wires.erase(far, "other");
   wires.run(5s);
+  if (has_far_written) wires.erase(far, "other");
   wires.heal();
   const bool begins = wires.run_until([&] { return rows() < 12'000; }, 30s);
   REQUIRE(begins == has_far_written);
@@ -42,6 +42,29 @@ TEST_CASE_METHOD(TwoRegionsWithRows,
   wires.run(55s);
   CHECK(rows() == 0);
   CHECK(near.logged("values of database_keys that were set during a cut"));
+}
+
+TEST_CASE_METHOD(TwoRegionsWithRows,
+                 "sweep: a member without a watermark does not make it reach back further", "[sweep]") {
+  set_rows(10);
+  wires.run(5s);
+  wires.cut(near, far);
+  Wires::Stranger& other = wires.stranger(near);
+  wires.say(other, hello_of(wires, near));
+  wires.say(other, Members{.members = {{.origin = Origin{78},
+                                        .stamp = Hlc::at(wires.wall(near)),
+                                        .lifetime = 300s,
+                                        .began = wires.wall(near),
+                                        .region = "far",
+                                        .name = "successor",
+                                        .address = far.address()}}});
+  wires.run(2s);
+  wires.erase(near, "here");
+  wires.erase(far, "there");
+  wires.run(8s);
+  wires.heal();
+  wires.run(30s);
+  CHECK(rows() == 10);
 }
 
 TEST_CASE_METHOD(TwoRegionsWithRows, "sweep: members warn if their lists differ", "[sweep]") {
