@@ -97,14 +97,15 @@ class RulesCheck {
     const Us lasts{
         random_.pick({random_.between(1'000'000, 5'000'000), random_.between(5'000'000, 25'000'000)})};
     if (fault == Fault::none) return;
-    if (fault == Fault::outage) {
+    // A region that wakes up to waiting requests cannot be told from one that was cut off.
+    was_cut_ = fault == Fault::cut || (fault == Fault::freeze && random_.chance(500));
+    if (fault == Fault::outage || (fault == Fault::freeze && !was_cut_)) {
       closed_region_ = far;  // Its last writes get out before it fails.
       world_.pass(2500ms);
     }
     struck_at_ = world_.now();
     if (fault == Fault::cut) {
       world_.happened("a region is cut off, and its replica stops");
-      was_cut_ = true;
       database_.stop_replica(far, world_.now());
       world_.cut_off(far);
       world_.pass(lasts);
@@ -131,6 +132,7 @@ class RulesCheck {
     for (const NodeId node : struck) {
       if (!world_.up(node)) world_.start(node);
     }
+    if (fault == Fault::freeze && !was_cut_) world_.pass(3s);
     closed_region_ = closed_member_ = std::nullopt;
     world_.pass(1s);
   }
@@ -196,8 +198,9 @@ class RulesCheck {
   }
 
   void commit(NodeId node, std::size_t row) {
-    if (!are_rows_changing_ || database_.is_stopped(world_.region(node))) return;
-    commits_[row].push_back(world_.now());
+    if (!are_rows_changing_) return;
+    // A writer that cannot reach the primary erases the key all the same, so its region loads the old row.
+    if (!database_.is_stopped(world_.region(node))) commits_[row].push_back(world_.now());
     erase(node, "row" + std::to_string(row));
   }
 
