@@ -62,12 +62,12 @@ def show(databases: Databases, link: Link, rows: int) -> bool:
             wait_until("the regions are linked", lambda: all(
                 each.call(Site.is_up_to_date) for each in (near, far)))
 
-        faults = [(f"The replica lags by {REPLICA_LAG_SECONDS} s", contextlib.nullcontext, 0.3),
-                  (f"The regions are cut for {PERIOD_SECONDS + 1} s", link.cut, PERIOD_SECONDS + 1)]
-        for index, (name, fault, reads_after) in enumerate(faults):
+        faults = [(f"The replica lags by {REPLICA_LAG_SECONDS} s", False, 0.3),
+                  (f"The regions are cut for {PERIOD_SECONDS + 1} s", True, PERIOD_SECONDS + 1)]
+        for index, (name, is_cut, reads_after) in enumerate(faults):
             items = range(FIRST_ITEM + index * rows, FIRST_ITEM + (index + 1) * rows)
             await_link()
-            with fault():
+            with link.cut() if is_cut else contextlib.nullcontext():
                 near.call(Site.update, items)
                 time.sleep(reads_after)
                 for prefix in PREFIXES.values():
