@@ -34,6 +34,8 @@ class KeyRules {
 
   /// By this long after a commit, every replica has it, and every node has its erase.
   Ms period = write_late_after;
+  /// Returns for how long the rules need a tombstone after it has arrived.
+  [[nodiscard]] Ms memory() const { return empty() ? Ms{0} : std::max(period, logout_final_for); }
 
  private:
   [[nodiscard]] KeyRule find(std::string_view key) const;

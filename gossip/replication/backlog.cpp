@@ -15,6 +15,7 @@ constexpr Ms acknowledgement_margin = timing::unreachable_after;
 constexpr Ms large_value_hold{2'000};
 /// Nodes that start together behind a load balancer form separate groups at first, which merge within this time.
 constexpr Ms forming_time{10'000};
+constexpr int tables_waiting_max = 32;
 
 }  // namespace
 
@@ -221,13 +222,15 @@ void Backlog::update_acknowledged(Now now) {
   forget_ended(now);
   const std::optional<Hlc> by_absent = acknowledged_by_absent();
   const crdt::StubPressure pressure = store_.stub_pressure();
+  // The rules for keys need their tombstones even if memory is short, so acknowledgements count only later.
+  const Ms delay = store_.options().key_rules.memory();
   const bool is_due =
       pressure.level == Level::waiting ||
       (pressure.level == Level::high && now.steady - acknowledged_at_ >= timing::store_update_interval);
   if (!by_absent && links_.established().empty()) {
     acknowledged_.reset();
     waiting_.clear();
-  } else if (is_due) {
+  } else if (is_due && now.steady - acknowledged_at_ >= delay / tables_waiting_max) {
     // `needed` is the middle of the period for which the store has all stubs. Peers that have acknowledged
     // less are asked for their watermarks now, so that they answer before the store has to drop stubs.
     const WallMs oldest = pressure.horizon.ms();
@@ -236,8 +239,6 @@ void Backlog::update_acknowledged(Now now) {
                           std::make_shared<const Stamps>(acknowledged_by_all(now, by_absent, needed)));
     acknowledged_at_ = now.steady;
   }
-  // The rules for keys need a tombstone for a while after it has arrived, even if memory is short.
-  const Ms delay = store_.options().key_rules.empty() ? Ms{0} : crdt::logout_final_for;
   for (; !waiting_.empty() && waiting_.front().first + delay <= now.steady; waiting_.pop_front())
     acknowledged_ = waiting_.front().second;
   if (!acknowledged_ && (by_absent || !links_.established().empty())) {
