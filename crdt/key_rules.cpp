@@ -78,7 +78,7 @@ Amendment plan_session_set(const EntryPlan& wish, const KeyPast& past, bool is_r
   }
   if (past.unknown_up_to.is_zero()) return ordinary;
   // This node may have forgotten the session, so the set must still lose to a logout that is on its way.
-  const Hlc recently = Hlc::at(rules.now - std::min(logout_final_for, rules.max_ttl / 2));
+  const Hlc recently = Hlc::at(rules.now - std::min(write_late_after, rules.max_ttl / 2));
   const Hlc as_of = load_time_after(std::max({held.as_of, past.group_erased, past.unknown_up_to, recently}));
   return backdated(as_of, lifetime_from(as_of, wish, rules), wish, rules.now);
 }
