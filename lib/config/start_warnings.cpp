@@ -71,7 +71,7 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
     if (options.follow && !items->empty())
       lines.push_back(std::string{name} + " is set on a follower, but only the lists of its member count");
     for (const std::string& item : *items) {
-      if (item.size() > 2 && item.find_first_of(" *") < item.size() - 1)
+      if (item.size() > 2 && item.find_first_of(" *;\"'") < item.size() - 1)
         lines.push_back(name + (" has " + text::quote(item)) +
                         ", which is one literal prefix and no pattern; commas separate the items");
     }

@@ -1,6 +1,5 @@
 // database_keys and session_keys, as a program sees them. The simulator checks them through faults.
-#include <mutex>
-
+#include <geolru/config.hpp>
 #include <geolru/testing.hpp>
 
 #include "lib/config/start_warnings.hpp"
@@ -77,6 +76,14 @@ TEST_CASE_METHOD(Ruled, "rules: the longest prefix of both lists wins", "[rules]
     CHECK(life_after_erase(row) == 4s);
   for (const char* session : {"row:login1", "user:session:d"}) CHECK(life_after_erase(session) == 0s);
   for (const char* other : {"a", "row", "s", "user:", "z"}) CHECK(life_after_erase(other) == 60s);
+}
+
+TEST_CASE("rules: a list may have brackets and quotes", "[rules]") {
+  Options options;
+  set_option(options, "session_keys",
+             GENERATE("a:, b c", R"(["a:", "b c"])", " ['a:','b c',]\r\n", "[a:,b c]"));
+  CHECK(options.session_keys == std::vector<std::string>{"a:", "b c"});
+  CHECK_THROWS_WITH(set_option(options, "session_keys", "True"), ContainsSubstring("no list of prefixes"));
 }
 
 TEST_CASE("rules: lists that cannot be meant are refused or reported", "[rules]") {
