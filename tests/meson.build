@@ -127,7 +127,7 @@ gossip_tests = files(
   'gossip/audit_test.cpp',
   'gossip/backlog_test.cpp',
   'gossip/max_ttl_test.cpp',
-  'gossip/row_sweep_test.cpp',
+  'gossip/key_rules_test.cpp',
   'gossip/zones_test.cpp',
   'gossip/catch_up_test.cpp',
   'gossip/claim_test.cpp',

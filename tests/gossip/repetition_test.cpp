@@ -518,6 +518,48 @@ TEST_CASE("repetition: the stub of an old set hides no later value from nodes th
   CHECK(wires.get(reader, "lock") == "held");
 }
 
+Setup member_with_rules() {
+  Setup setup = Repeating::of_member();
+  setup.store.stub_slots = 10;
+  setup.store.key_rules.add("row", crdt::KeyRule::database);
+  setup.store.key_rules.add("session", crdt::KeyRule::session);
+  return setup;
+}
+
+TEST_CASE("repetition: the rules for keys count from the time of the call", "[follow][rules]") {
+  Repeating r{Repeating::of_follower(), member_with_rules()};
+  for (const char* key : {"session:ended", "session:kept", "session:later"}) r.wires.set(r.second, key, "in");
+  r.cut_off();
+  r.wires.erase(r.second, "session:ended");
+  r.wires.erase(r.second, "row:erased");
+  r.wires.run(1s);
+  for (const char* key : {"session:ended", "session:kept", "session:later", "row:erased", "row:calm"})
+    r.set(key, "saved");
+  r.wires.run(15s);
+  r.wires.set(r.second, "session:later", "newer");
+  r.heal();
+  CHECK(r.value_of("session:ended") == "-");
+  CHECK(r.value_of("row:erased") == "-");
+  CHECK(r.value_of("session:kept") == "saved");
+  CHECK(r.value_of("row:calm") == "saved");
+  CHECK(r.value_of("session:later") == "newer");
+}
+
+TEST_CASE("repetition: an answered save of an old session survives its member in an aged region",
+          "[follow][rules]") {
+  Repeating r{Repeating::of_follower(), member_with_rules()};
+  r.wires.set(r.first, "session", "in");
+  for (int i = 0; i < 200; ++i) r.wires.erase(r.first, std::to_string(i));
+  r.wires.run(30s);
+  r.age();
+  r.hold_streams();
+  r.set("session", "saved");
+  r.crash();
+  r.await_release();
+  r.wires.run(5s);
+  CHECK(r.value_of("session") == "saved");
+}
+
 TEST_CASE("clear: every node logs its writer, and the member names the follower that asked", "[follow]") {
   Repeating fleet;
   fleet.erase(crdt::clear_hash);

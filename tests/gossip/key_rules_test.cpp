@@ -1,4 +1,5 @@
-// tests/gossip/row_sweep_test.cpp – the limits of the sweep after a cut, and members whose lists differ.
+// tests/gossip/key_rules_test.cpp – the rules for keys among members: the sweep, forgotten stubs, other
+// lists.
 #include "tests/gossip/helpers.hpp"
 #include "tests/support/catch.hpp"
 
@@ -26,7 +27,7 @@ struct TwoRegionsWithRows {
 };
 
 TEST_CASE_METHOD(TwoRegionsWithRows,
-                 "sweep: it needs writes on both sides, and takes a minute for all entries", "[sweep]") {
+                 "sweep: it needs writes on both sides, and takes a minute for all entries", "[rules]") {
   const bool has_far_written = GENERATE(false, true);
   wires.cut(near, far);
   wires.run(5s);
@@ -45,7 +46,7 @@ TEST_CASE_METHOD(TwoRegionsWithRows,
 }
 
 TEST_CASE_METHOD(TwoRegionsWithRows,
-                 "sweep: a member without a watermark does not make it reach back further", "[sweep]") {
+                 "sweep: a member without a watermark does not make it reach back further", "[rules]") {
   set_rows(10);
   wires.run(5s);
   wires.cut(near, far);
@@ -67,7 +68,49 @@ TEST_CASE_METHOD(TwoRegionsWithRows,
   CHECK(rows() == 10);
 }
 
-TEST_CASE_METHOD(TwoRegionsWithRows, "sweep: members warn if their lists differ", "[sweep]") {
+struct ForgetfulPair {
+  static Setup with_rules() {
+    Setup setup;
+    setup.store.reserve_bytes = std::size_t{1} << 20;
+    setup.store.stub_slots = 0;
+    setup.store.stub_age_min = 0ms;
+    setup.store.key_rules.period = 20s;
+    setup.store.key_rules.add("row", geolru::crdt::KeyRule::database);
+    setup.store.key_rules.add("session", geolru::crdt::KeyRule::session);
+    return setup;
+  }
+  ForgetfulPair() { wires.run(3s); }
+
+  void erase_others_for(int seconds) {
+    for (int i = 0; i < seconds; ++i, wires.run(1s)) wires.erase(one, std::to_string(i));
+  }
+
+  Wires wires;
+  Wires::Node& one = wires.add(with_rules());
+  Wires::Node& other = wires.add(joining({&one}, with_rules()));
+};
+
+TEST_CASE_METHOD(ForgetfulPair, "rules: a tombstone stays for a period, however short memory is", "[rules]") {
+  wires.erase(one, "row");
+  erase_others_for(15);
+  other.store->set("row", "old", 1h, wires.wall(other));
+  CHECK(other.store->ttl("row", wires.wall(other)).value() <= 5s);
+}
+
+TEST_CASE_METHOD(ForgetfulPair, "rules: the set of a forgotten session loses to a logout on its way",
+                 "[rules]") {
+  erase_others_for(30);
+  REQUIRE(other.store->stats().stubs_dropped != 0);
+  wires.cut(one, other);
+  wires.erase(one, "session");
+  wires.run(1s);
+  wires.set(other, "session", "in");
+  wires.heal();
+  wires.run(5s);
+  CHECK(wires.get(other, "session") == "-");
+}
+
+TEST_CASE_METHOD(TwoRegionsWithRows, "sweep: members warn if their lists differ", "[rules]") {
   CHECK_FALSE(near.logged("has other database_keys"));
   const Wires::Node& plain = wires.add(joining({&near}));
   wires.run(1s);
