@@ -35,6 +35,7 @@ nav:
       - Python's decorator: python-decorator.md
       - C: c.md
       - Redis clients: server.md
+      - Rules for keys: key-rules.md
       - Applications: applications.md
       - Configuration: configuration.md
       - Guarantees: guarantees.md

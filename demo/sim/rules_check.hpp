@@ -1,9 +1,10 @@
-// demo/sim/rules_check.hpp – checks `database_keys` and `session_keys` with an application that only gets, sets
-// and erases, on members and followers.
+// demo/sim/rules_check.hpp – checks `database_keys` and `session_keys` with an application that only gets,
+// sets and erases, on members and followers.
 //
-// Outside a fault and the recovery from it, no row is served that lacks a commit of more than a period ago. No
-// session outlives its logout, and a reused id can log in again. Every other value is a bystander, and must stay.
-// A row has two excuses: the sweep, if it was set around a cut, and the short life, if just after its erase.
+// Outside a fault and the recovery from it, no row is served that lacks a commit of more than a period ago.
+// No session outlives its logout, and a reused id can log in again. Every other value is a bystander, and
+// must stay. A row has two excuses: the sweep, if it was set around a cut, and the short life, if just after
+// its erase.
 #pragma once
 
 #include <cstdint>
