@@ -5,7 +5,7 @@ import re
 import unicodedata
 
 COLUMNS_MAX = 120
-LANGUAGES = {"c", "cpp", "python", "sh", "text", "capnp", "cmake", "meson", "yaml", "ini", "dockerfile"}
+LANGUAGES = {"c", "cpp", "python", "sh", "text", "capnp", "cmake", "meson", "yaml", "ini", "dockerfile", "php"}
 
 
 @dataclasses.dataclass
