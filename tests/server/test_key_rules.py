@@ -24,8 +24,8 @@ def test_an_item_can_name_a_database(world):
 
 
 def test_commands_keep_their_answers(world):
-    server = world.start_region(2, "--http", "any", "--database-keys", "row:", "--session-keys", "s:")[0]
-    client = server.connect()
+    servers = world.start_region(2, "--http", "any", "--database-keys", "row:", "--session-keys", "s:")
+    client = servers[0].connect()
     for key in "row:1", "s:1":
         assert client.pipeline([["SET", key, 1], ["SET", key, 2], ["TTL", key]]) == ["OK", "OK", -1]
         assert client.pipeline([["SET", key, 3, "EX", 60], ["SET", key, 4, "KEEPTTL"], ["TTL", key],
@@ -33,7 +33,7 @@ def test_commands_keep_their_answers(world):
     for command in ["SET", "s:1", 1], ["SET", "s:1", 1, "NX"], ["SET", "s:1", 1, "EXAT", 2 ** 31]:
         assert client(*command) == "OK"
     assert client.pipeline([["HSET", "s:1", "user", "ada"], ["EXISTS", "s:1"]]) == [1, 0]
-    assert server.metric("session_sets_dropped_total") == 4
+    assert sum(server.metric("session_sets_dropped_total") for server in servers) == 4
 
 
 def test_a_cut_of_an_aged_cluster_costs_only_the_rows_that_were_set_in_it(pytestconfig, tmp_path):
