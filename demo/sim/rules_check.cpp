@@ -166,7 +166,7 @@ class RulesCheck {
     set(node, "filler" + std::to_string(world_.next_write_id()), "");
   }
 
-  void write(NodeId node, crdt::Operation operation, gossip::Errand errand) {
+  void write(NodeId node, const crdt::Operation& operation, const gossip::Errand& errand) {
     Process& process = world_.process(node);
     if (process.role().try_write(operation, errand)) return;
     process.start<Asking>([](const gossip::Decision&) {}, gossip::CallRequest{process.next_id(), operation},

@@ -15,7 +15,7 @@ struct TwoRegionsWithRows {
   }
   TwoRegionsWithRows() { wires.run(3s); }
 
-  void set_rows(std::size_t count) {
+  void set_rows(std::size_t count) const {
     for (std::size_t i = 0; i < count; ++i)
       near.store->set("row" + std::to_string(i), "old", 1h, wires.wall(near));
   }
