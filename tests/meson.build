@@ -128,6 +128,7 @@ gossip_tests = files(
   'gossip/backlog_test.cpp',
   'gossip/max_ttl_test.cpp',
   'gossip/key_rules_test.cpp',
+  'gossip/known_absent_test.cpp',
   'gossip/zones_test.cpp',
   'gossip/catch_up_test.cpp',
   'gossip/claim_test.cpp',

@@ -107,6 +107,8 @@ struct FetchRequest {
   KeyKind kind = KeyKind::none;
   bool is_look = false;  ///< A follower's plain `get`: the member answers without waiting for other nodes.
   Ms patience{};         ///< The caller accepts answers for this long, if that exceeds `fetch_timeout`.
+  /// True for a plain fetch of a caller with `confirm_writes`. It need not find a write that is on its way.
+  bool expects_confirmed = false;
 };
 struct FetchEnded {
   crdt::KeyHash hash;

@@ -34,4 +34,15 @@ bool Doubts::may_owners_be_silent(Now now) const {
   return options_.copies != 0 && std::cmp_greater_equal(silent, options_.copies);
 }
 
+bool Doubts::is_in_step(Now now) const {
+  const auto is_late = [&](const Member* member) {
+    if (member->region != options_.region) return false;
+    const Link* const link = links_.with(member->origin);
+    return link == nullptr || link->streams.in() != Link::In::live ||
+           cluster_.watermarks.stalled_for(member->origin, now.steady) >= timing::near_heartbeat_idle * 3 / 2;
+  };
+  return std::ranges::none_of(cluster_.freshness.running_members(), is_late) &&
+         cluster_.freshness.is_caught_up(now);
+}
+
 }  // namespace geolru::gossip

@@ -17,6 +17,8 @@ class Doubts : Component {
   /// Returns true if so many linked neighbours are silent that they may have been all the owners of a key.
   /// A silent neighbour owns no keys any more, so no fetch asks it.
   [[nodiscard]] bool may_owners_be_silent(Now now) const;
+  /// Returns true if this node has caught up, and every neighbour streams to it without delay.
+  [[nodiscard]] bool is_in_step(Now now) const;
 
  private:
   const ClusterState& cluster_;

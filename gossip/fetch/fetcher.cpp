@@ -37,10 +37,24 @@ bool Fetcher::search_region(Now now, crdt::KeyHash hash) {
   return running->second.is_for_peer = true;
 }
 
+/// Returns true if a neighbour can have the key only from a write that is not confirmed yet. A node that has
+/// forgotten nothing has a record of every other key.
+bool Fetcher::is_known_absent(Now now, crdt::KeyHash hash) {
+  return is_in_step_ && replica_.highest_gc_horizon().is_zero() && !store_.peek(hash) &&
+         !may_lack_news(now, hash);
+}
+
 /// Makes a local caller wait for the fetch of its key, and starts that fetch if necessary.
 void Fetcher::serve(Now now, Waiter waiter) {
   const FetchRequest& request = waiter.request;
   if (store_.hides_replicas() && !request.is_for_call) return release(now, waiter, false);
+  // A load has claimed the key, and the owner would have answered that with a value.
+  const bool has_claimed = request.purpose == FetchRequest::Purpose::load && options_.load_wait != Ms::zero();
+  if ((has_claimed || request.expects_confirmed) && is_known_absent(now, request.hash)) {
+    if (request.purpose != FetchRequest::Purpose::background)
+      output(request, {.hash = request.hash, .found = false});
+    return;
+  }
   Fetching* const fetching = find_or_add(now, request.hash);
   if (fetching == nullptr || fetching->waiters.size() >= limits::fetches_max)
     return release(now, waiter, false);
@@ -382,6 +396,7 @@ std::string_view Fetcher::check() const {
 }
 
 void Fetcher::forget(const Link& gone) {
+  is_in_step_ = is_in_step_ && !gone.is_near();
   sources_.forget(gone);
   for (auto& [hash, fetching] : fetching_) {
     Fetching::Attempt* const attempt = fetching.find(gone.id);

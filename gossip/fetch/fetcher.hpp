@@ -84,6 +84,8 @@ class Fetcher : Component {
   /// Called at Timer::joining. Resumes or ends the fetches that wait for this node to join.
   void on_joining_tick(Now now);
   void on_round(Now now) {
+    // The test takes links × members steps, so it is made only while its result can matter.
+    is_in_step_ = store_.shares_keys() && replica_.highest_gc_horizon().is_zero() && doubts_.is_in_step(now);
     probes_.expire(now);
     std::erase_if(denials_, [&](const auto& each) { return now.steady >= each.second.until; });
   }
@@ -146,6 +148,7 @@ class Fetcher : Component {
   };
 
   void serve(Now now, Waiter waiter);
+  [[nodiscard]] bool is_known_absent(Now now, crdt::KeyHash hash);
   [[nodiscard]] Fetching* find_or_add(Now now, crdt::KeyHash hash, bool is_ahead = false);
   void adopt_denials(Now now, crdt::KeyHash hash, Fetching& fetching);
   void extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at);
@@ -179,6 +182,7 @@ class Fetcher : Component {
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.
   std::map<crdt::KeyHash, Denials> denials_;    // Invariant: at most limits::fetches_max.
   std::vector<FetchEnded> ended_for_calls_;
+  bool is_in_step_ = false;  // As of the last round, unless a neighbour's link has closed since.
   // What lost_version() returns for each key. Cleared when full.
   std::map<crdt::KeyHash, crdt::Version> lost_;
 };

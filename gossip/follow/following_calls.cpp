@@ -34,10 +34,11 @@ Decision decide_on_nothing(const crdt::Operation& operation, const crdt::Meta& w
 void Following::fetch(Now now, const FetchRequest& request) {
   if (request.purpose == FetchRequest::Purpose::background) return;
   ++stats_.fetches;
-  call(now,
-       {.id = CallId{static_cast<std::uint64_t>(request.id) | fetch_bit},
-        .terms = {.timeout = request.patience, .reach = request.reach}},
-       errand::Read{request.is_look, request.kind, request.purpose, request.load_time}, request.hash);
+  call(
+      now,
+      {.id = CallId{static_cast<std::uint64_t>(request.id) | fetch_bit},
+       .terms = {.timeout = request.patience, .reach = request.reach, .confirms = request.expects_confirmed}},
+      errand::Read{request.is_look, request.kind, request.purpose, request.load_time}, request.hash);
 }
 
 void Following::call(Now now, const CallRequest& request, Errand errand, crdt::KeyHash hash) {

@@ -176,7 +176,8 @@ void Serving::read(Now now, const Follower& follower, const FollowerCall& call, 
                              .purpose = waits ? errand.purpose : FetchRequest::Purpose::background,
                              .load_time = errand.load_time,
                              .kind = errand.kind,
-                             .patience = is_patient ? call.terms.timeout : Ms::zero()};
+                             .patience = is_patient ? call.terms.timeout : Ms::zero(),
+                             .expects_confirmed = call.terms.confirms};
   if (!waits) answer_with_value(now, number);
   if (may_fetch) fetcher_.fetch(now, {&request, 1});
 }

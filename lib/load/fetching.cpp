@@ -33,6 +33,7 @@ void Fetching::begin_round(std::span<const Miss> misses) {
     gossip::FetchRequest& request = wanted.emplace_back(core_.fetch_request(miss, then_ == Then::loads));
     if (then_ == Then::insists) {
       request.purpose = gossip::FetchPurpose::fetch;
+      request.expects_confirmed = false;
       request.patience = std::min(deadline_ - core_.port.steady(), first_patience + elapsed());
       if (request.reach == gossip::Reach::automatic) request.reach = gossip::Reach::everywhere;
     }

@@ -96,11 +96,13 @@ TEST_CASE("decide: a search of the region shares its round trip with a claim or 
     CHECK(region.time_of([&] { fetch(FetchRequest::Purpose::fetch); }) == 2ms);
   }
   SECTION("a load") {
+    const bool has_forgotten = GENERATE(false, true);
+    if (has_forgotten) node.store->adopt_gc_horizons({{node.origin(), Hlc::at(wires.wall(node) - 60s)}});
     wires.claim(node, "k");
     wires.run(2ms);
     REQUIRE(node.claimed.size() == 1);
     CHECK(region.time_of([&] { fetch(FetchRequest::Purpose::load); }) == 0ms);
-    CHECK(node.stats().fetches == 1);
+    CHECK(node.stats().fetches == (has_forgotten ? 1 : 0));
   }
   SECTION("a confirmed call on a new key, after stubs were forgotten") {
     for (Node* each : region.nodes)

@@ -1,0 +1,55 @@
+// tests/gossip/known_absent_test.cpp – when a member asks no neighbour for a key of which it has no record.
+#include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+struct RegionWithRoom {
+  static Setup of_member() {
+    Setup setup = roomy();
+    setup.engine.copies = 2;
+    setup.engine.serves_followers = true;
+    return setup;
+  }
+  RegionWithRoom() { wires.run(5s); }
+
+  /// Returns whether a miss on `node` makes the first member ask its neighbours.
+  bool asks(Wires::Node& node, const FetchRequest& request) {
+    const std::uint64_t before = first.stats().fetches;
+    node.fetched.clear();
+    wires.fetch(node, "absent", request);
+    REQUIRE(wires.run_until([&] { return !node.fetched.empty(); }, 2s));
+    return first.stats().fetches != before;
+  }
+
+  Wires wires;
+  Wires::Node& first = wires.add(of_member());
+  Wires::Node& second = wires.add(joining({&first}, of_member()));
+  Wires::Node& third = wires.add(joining({&first}, of_member()));
+};
+
+TEST_CASE_METHOD(RegionWithRoom, "absent: only loads and confirming callers skip the neighbours",
+                 "[absent]") {
+  Setup following{.engine = {.follows = true}};
+  following.engine.preferred_member = first.address();
+  Wires::Node& follower = wires.add(joining({&first}, following), Wires::Listens::no);
+  wires.run(2s);
+  for (Wires::Node* node : {&first, &follower}) {
+    CHECK_FALSE(asks(*node, {.id = FetchId{1}, .expects_confirmed = true}));
+    CHECK_FALSE(node->fetched[0].is_unreachable);
+    CHECK(asks(*node, {.id = FetchId{2}}));
+    CHECK(asks(*node, {.id = FetchId{3}, .purpose = FetchPurpose::rewrite}));
+  }
+  CHECK_FALSE(asks(first, {.purpose = FetchPurpose::load}));
+}
+
+TEST_CASE_METHOD(RegionWithRoom, "absent: a member asks while a neighbour is late", "[absent]") {
+  wires.stall(third, first);
+  wires.run(1200ms);
+  CHECK(asks(first, {.expects_confirmed = true}));
+  CHECK(asks(first, {.purpose = FetchPurpose::load}));
+}
+
+}  // namespace
+}  // namespace geolru::gossip
