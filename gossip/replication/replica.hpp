@@ -117,6 +117,8 @@ class Replica : Component {
   /// Called every round. Tells the store up to which stamp this node has all writes of each origin. The store
   /// drops newer stubs (versions without a value) last, because losing one can force a resync.
   void keep_uncovered(Now now);
+  /// Tells a store that was just emptied that no write is covered.
+  void start_from_nothing() { store_.keep_uncovered(std::make_shared<Stamps>()); }
   /// Raises this node's watermarks to those that a peer has sent, within the limits of admissible_at().
   void advance_watermarks(Now now, const Stamps& watermarks);
   /// Applies watermarks that arrived too far ahead of the clock, up to the present time plus max_drift.

@@ -34,6 +34,9 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
     store_.begin_from_nothing(fresh, now.wall);
     ++stats_.lives_from_nothing;
     cluster_.watermarks = Watermarks{};
+    // An emptied store forgets any stub, like one without peers, until it is told what to keep.
+    replication_.replica.start_from_nothing();
+    replication_.backlog.update_acknowledged(now);
     replication_.transfers.clear();
     replication_.catch_up_client.start_from_nothing();
     replication_.restoration.start_from_nothing();

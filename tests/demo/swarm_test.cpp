@@ -70,6 +70,7 @@ TEST_CASE("swarm: seeds that once showed a fault beside bystanders, zones or dep
       GENERATE(1358ull,  // A fetched value was overwritten by a stub before its caller woke.
                1885ull,  // A node forgot uncovered stubs, and resynced with a peer that adopted its horizon.
                1621ull,  // The same during a catch-up that a fast clock held back.
+               3169479456ull,  // A node that had just restarted empty forgot an orphan write.
                1007609598ull,  // A new listener forgot stubs before the second node that only dials had come.
                1007609551ull);  // A member that its lease's owner could not hear loaded by itself, as it may.
   const Outcome outcome = run(Faults::swarm(seed));

@@ -289,5 +289,22 @@ TEST_CASE_METHOD(Cluster, "backlog: the values of other regions take the reserve
   CHECK((reserve_of(relay) != 0) == has_neighbour);
 }
 
+TEST_CASE_METHOD(Cluster, "backlog: a node that restarts empty keeps stubs from its first moment",
+                 "[backlog]") {
+  Node& tiny = wires.add(small("a"));
+  Node& far = wires.add(joining({&tiny}, in_region("b")));
+  run(5s);
+  write_values(far);
+  tiny.wall_offset = 15s;
+  wires.set(tiny, "ahead", "v");
+  tiny.wall_offset = 0s;
+  wires.act(tiny, [](Engine& engine, Now now) { engine.wake(now); });
+  REQUIRE(tiny.stats().lives_from_nothing == 1);
+  erase_many(tiny);
+  CHECK(tiny.store->gc_horizons().empty());
+  run(20s);
+  CHECK(far.stats().values_dropped_by_resync == 0);
+}
+
 }  // namespace
 }  // namespace geolru::gossip
