@@ -84,6 +84,7 @@ void LogBook::add(SteadyMs now, Severity severity, Topic topic, std::string_view
       budget.lines >= lines_per_topic || (!is_known && budget.subjects.size() >= lines_per_topic);
   if (is_over_budget || (is_known && known->times >= lines_per_subject(topic))) {
     ++budget.folded;
+    due_ = std::min(due_, budget.ends);
     budget.last = {std::max(budget.last.severity, severity), words.text()};
     return;
   }
@@ -107,22 +108,19 @@ void LogBook::begin_window(SteadyMs now, Topic topic, Budget& budget, std::vecto
   // While a problem persists, each subject keeps its count from the previous window. A subject at its limit
   // then stays suppressed, and appears only in the summaries.
   if (!grows) budget.subjects.clear();
+  due_ = SteadyMs::max();
+  for (const Budget& each : budgets_) {
+    if (each.folded > 0) due_ = std::min(due_, each.ends);
+  }
 }
 
 void LogBook::on_tick(SteadyMs now, bool flush, std::vector<Log>& output) {
+  if (!flush && now < due_) return;
   for (std::size_t i = 0; i < budgets_.size(); ++i) {
     Budget& budget = budgets_[i];
     if (budget.folded > 0 && (flush || now >= budget.ends))
       begin_window(now, static_cast<Topic>(i), budget, output);
   }
-}
-
-SteadyMs LogBook::due() const {
-  SteadyMs due = SteadyMs::max();
-  for (const Budget& budget : budgets_) {
-    if (budget.folded > 0) due = std::min(due, budget.ends);
-  }
-  return due;
 }
 
 }  // namespace geolru::gossip

@@ -121,7 +121,7 @@ class LogBook {
 
   /// Appends to `output` the summaries of the windows that have ended, or of all windows if `flush` is set.
   void on_tick(SteadyMs now, bool flush, std::vector<Log>& output);
-  [[nodiscard]] SteadyMs due() const;
+  [[nodiscard]] SteadyMs due() const { return due_; }
 
   static constexpr Ms window{60'000};
   /// The window doubles up to this length while a condition persists, such as an unreachable seed.
@@ -142,9 +142,10 @@ class LogBook {
     std::uint64_t folded = 0;       // Number of lines suppressed in this window.
     Log last{};  // The text of the last suppressed line, and the highest severity that was suppressed.
   };
-  static void begin_window(SteadyMs now, Topic topic, Budget& budget, std::vector<Log>& output);
+  void begin_window(SteadyMs now, Topic topic, Budget& budget, std::vector<Log>& output);
 
   std::array<Budget, topics> budgets_;
+  SteadyMs due_ = SteadyMs::max();  // The first end of a window with suppressed lines.
 };
 
 }  // namespace geolru::gossip
