@@ -28,6 +28,13 @@ void FollowerRows::add(KeyHash hash, Holder holder, const Stamp& held) {
   ++count;
 }
 
+void FollowerRows::withdraw(Holder holder, const Stamp& stamp) {
+  const Lock lock{mutex_};
+  std::erase_if(notices_.stubs,
+                [&](const auto& each) { return each.first == holder && each.second.stamp == stamp; });
+  has_notices_ = notices_.drops_all || !notices_.stubs.empty();
+}
+
 void FollowerRows::sweep() {
   const Lock lock{mutex_};
   for (std::size_t step = 0; step < limits::slots_per_turn_max && abandoned_ != 0; ++step) {

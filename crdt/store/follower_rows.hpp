@@ -35,6 +35,8 @@ class FollowerRows {
   /// the stamp of the key's current write; a duplicate of that write does not invalidate the follower's
   /// value.
   void add(KeyHash hash, Holder holder, const Stamp& held);
+  /// Withdraws the queued notice that tells `holder` of the write `stamp`, which an answer will carry.
+  void withdraw(Holder holder, const Stamp& stamp);
   /// Frees some rows of followers that have left.
   void sweep();
 

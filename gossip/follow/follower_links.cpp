@@ -106,6 +106,16 @@ std::optional<crdt::Outgoing> FollowerLinks::watch(Now now, Follower& follower, 
   return stub;
 }
 
+/// The answer replaces the follower's old copy, so the follower needs no notice, and sends no
+/// acknowledgement. If another thread has written the key since, the notice stays: that write's confirmation
+/// must wait for it.
+void FollowerLinks::spare_notice(const Follower& follower, crdt::KeyHash hash, const Stamp& stamp) {
+  if (follower.phase == Phase::broken) return;
+  store_.follower_rows().add(hash, holder_of(follower), stamp);
+  const std::optional<crdt::Outgoing> held = store_.peek(hash);
+  if (held && held->meta.stamp == stamp) store_.follower_rows().withdraw(holder_of(follower), stamp);
+}
+
 void FollowerLinks::send(Now now, Follower& follower, FollowerUpdate update,
                          const std::optional<crdt::Outgoing>& record) {
   if (!update.has_row && update.epoch == 0) send_notices(now);

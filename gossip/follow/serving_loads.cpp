@@ -124,6 +124,7 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   // Sends the stored result back for the follower to cache. If the link's send window is full, the answer
   // omits the result, and the follower fetches the value when a caller next reads the key.
   const bool has_row = stored && follower.unsent < limits::link_window_bytes;
+  if (has_row) followers_.spare_notice(follower, hash, stored->stamp);
   const Outcome outcome = stored ? Outcome::written : is_behind ? Outcome::conflict : Outcome::declined;
   followers_.send(now, follower, {.id = call.id, .outcome = outcome, .has_row = has_row},
                   has_row ? followers_.watch(now, follower, hash) : std::nullopt);

@@ -45,6 +45,27 @@ std::string text_of_read(const std::optional<Value>& value) {
   return value ? std::string{value->view()} : "-";
 }
 
+TEST_CASE("follower: its own load costs no notice, and the next write reaches the copy", "[lib][net]") {
+  Followed fleet;
+  const auto sent = [&] {
+    std::uint64_t frames = 0;
+    Inspector::loop(*fleet.member).with_engine([&](gossip::Engine& engine, gossip::Now) {
+      frames = engine.stats().frames_out;
+    });
+    return frames;
+  };
+  constexpr std::uint64_t loads = 1'000;
+  const std::uint64_t before = sent();
+  for (std::uint64_t i = 0; i < loads; ++i)
+    fleet.one.get_or_load(std::to_string(i), [] { return std::optional<std::string>{"loaded"}; });
+  REQUIRE(fleet.one.fetch("0"));
+  CHECK_FALSE(fleet.one.fetch("absent"));  // Its answer follows those of all loads.
+  CHECK(sent() - before < 3 * loads);      // A grant and an answer each, and some heartbeats.
+  REQUIRE(fleet.one.peek("0"));
+  fleet.two.erase("0");
+  CHECK_FALSE(fleet.one.peek("0"));
+}
+
 TEST_CASE("follower: it keeps what it reads, and every confirmed write reaches that copy", "[lib][net]") {
   Followed fleet{GENERATE(Options{}, Options{.secrets = {"a secret of the followers' test"}})};
   for (Cache* writer : {&fleet.one, &fleet.two, &*fleet.member}) {
