@@ -71,7 +71,8 @@ gossip::FetchRequest Core::fetch_request(const Miss& miss, bool loads) {
           .load_time = load_time.average(),
           .kind = gossip::kind_of_key(miss.key),
           .is_look = miss.is_look,
-          .expects_confirmed = confirms_writes && !loads && !miss.options.rewrites};
+          .expects_confirmed =
+              (confirms_writes || miss.options.expects_confirmed) && !loads && !miss.options.rewrites};
 }
 
 std::optional<Refreshes::Attempt> Core::try_verify(std::string_view key, double share,

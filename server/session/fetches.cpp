@@ -12,9 +12,10 @@ constexpr std::size_t round_keys_max = 1024;
 /// The values of a round share one `fetch_timeout`, so a round of large values has fewer keys.
 constexpr std::size_t round_bytes_wanted = std::size_t{8} << 20;
 
-FetchOptions fetch_options_for(Need need) {
-  if (need == Need::presence) return {.reach = Reach::region};
-  return {.rewrites = need == Need::rewrite};
+FetchOptions fetch_options_for(const Node& node, Need need) {
+  const bool confirms = node.settings.cache.confirm_writes;
+  if (need == Need::presence) return {.reach = Reach::region, .expects_confirmed = confirms};
+  return {.rewrites = need == Need::rewrite, .expects_confirmed = confirms};
 }
 
 }  // namespace
@@ -137,7 +138,7 @@ void Fetches::ask(std::vector<Results::iterator> wanted, For whom) {
   std::vector<EntryRequest> requests;
   requests.reserve(wanted.size());
   for (const Results::iterator each : wanted)
-    requests.push_back({each->first, fetch_options_for(each->second.need)});
+    requests.push_back({each->first, fetch_options_for(node_, each->second.need)});
   using Entries = std::vector<std::optional<FetchedEntry>>;
   waits_.start<Entries>(
       [&](auto done) { node_.cache.fetch_entries_async(requests, std::move(done)); },
@@ -187,11 +188,14 @@ std::size_t Fetches::strings_max() const {
 std::optional<Fetches::Strings> Fetches::read_strings(Keys keys, const Pipeline& rest) {
   if (!strings_.empty()) return unread_strings();
   has_asked_ = true;
-  waits_.start<Values>([&](auto done) { node_.cache.fetch_many_async(keys, std::move(done)); },
-                       [this](Values values) {
-                         strings_ = std::move(values);
-                         drop_strings(std::exchange(strings_skipped_, 0));
-                       });
+  waits_.start<Values>(
+      [&](auto done) {
+        node_.cache.fetch_many_async(keys, std::move(done), fetch_options_for(node_, Need::read));
+      },
+      [this](Values values) {
+        strings_ = std::move(values);
+        drop_strings(std::exchange(strings_skipped_, 0));
+      });
   if (!strings_.empty()) return unread_strings();
   look_ahead(rest);
   return std::nullopt;

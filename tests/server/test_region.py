@@ -45,6 +45,24 @@ def test_the_next_request_sees_a_write_on_any_server(region, pipelined):
         assert [clients[(turn + other) % 3]("GET", "seen") for other in (1, 2)] == [expected] * 2, words
 
 
+@pytest.mark.parametrize("confirms", [True, False])
+def test_a_miss_asks_the_neighbours_only_for_unconfirmed_writes(world, confirms):
+    server = world.start_region(3, "--copies", "2", "--http", "any",
+                                f"--confirm-writes={str(confirms).lower()}")[0]
+    client = server.connect()
+
+    def asks():
+        before = server.metric("fetches_total")
+        assert [client("GET", "absent"), client("MGET", "a", "b"), client("EXISTS", "c")] == [None, [None] * 2, 0]
+        return server.metric("fetches_total") != before
+
+    if confirms:
+        eventually(lambda: not asks(), "a miss without a fetch")
+    else:
+        time.sleep(1)
+        assert asks()
+
+
 def test_a_reply_waits_for_a_neighbour_but_other_clients_do_not(region):
     writer, other = region[0].connect(), region[0].connect()
     with region[1].frozen():
