@@ -8,12 +8,13 @@ Debian's Redis. Both servers replicate to a second process, whose time is not co
 the table has the medians of the rounds.
 
 A second table has the wall time of atomic commands. There, three servers of one region confirm each write,
-and the peer has two replicas, for which it does not wait.
+and the peer has two replicas, for which it does not wait. In a third, it waits for both after each pipeline.
 """
 import argparse
 import contextlib
 import dataclasses
 import pathlib
+import selectors
 import shutil
 import signal
 import socket
@@ -132,6 +133,34 @@ def wall_time(words: list[str], clients: int, pipeline: int, keys: int) -> Calla
     return measure
 
 
+def waited_time(clients: int, pipeline: int, keys: int, peer: Subject) -> Callable[[Subject], float]:
+    """Measures INCR with a client of its own, since redis-benchmark cannot end a pipeline with WAIT."""
+    pipelines = max(keys // 10 // pipeline // clients, 1)
+
+    def measure(subject: Subject) -> float:
+        wait = [b"WAIT 2 0\r\n"] if subject is peer else []
+        with contextlib.ExitStack() as stack, selectors.DefaultSelector() as selector:
+            began = time.monotonic()
+            for number in range(clients):
+                client = stack.enter_context(socket.create_connection(("127.0.0.1", subject.port)))
+                lines = [b"INCR waited:%d:%d\r\n" % (number, i) for i in range(pipeline)] + wait
+                selector.register(client, selectors.EVENT_READ, [client, b"".join(lines), pipelines * len(lines)])
+                client.sendall(b"".join(lines))
+            while selector.get_map():
+                for key, _ in selector.select():
+                    client, request, _ = key.data
+                    replies = client.recv(1 << 16)
+                    if not replies or b"-" in replies:
+                        sys.exit(f"INCR failed: {replies!r}")
+                    key.data[2] -= replies.count(b"\n")
+                    if key.data[2] == 0:
+                        selector.unregister(client)
+                    elif replies.endswith(b"\n") and key.data[2] % (pipeline + len(wait)) == 0:
+                        client.sendall(request)
+            return (time.monotonic() - began) / (clients * pipelines * pipeline) * 1e9
+    return measure
+
+
 def compare_plain(subjects: list[Subject], keys: int, rounds: int) -> None:
     for subject in subjects:
         subject.settle()
@@ -153,6 +182,10 @@ def compare_atomic(region: list[Subject], peer: Subject, keys: int, rounds: int)
         for clients, pipeline in ((50, 16), (1, 100)):
             print_row(f"{words[0]}, {clients} × pipeline of {pipeline}, ns",
                       wall_time(words, clients, pipeline, keys), [region[0], peer], rounds)
+    print("\n| wall time | three servers | peer with WAIT 2 | ratio |\n| --- | --- | --- | --- |")
+    for clients, pipeline in ((50, 16), (1, 100)):
+        print_row(f"INCR, {clients} × pipeline of {pipeline}, ns", waited_time(clients, pipeline, keys, peer),
+                  [region[0], peer], rounds)
 
 
 def print_row(name: str, measure: Callable[[Subject], float], subjects: list[Subject], rounds: int) -> None:
