@@ -15,6 +15,7 @@ struct Outgoing {
   bool is_held = false;
   /// Set by a drain if this node made the record by a write, and not by a load. An amendment looks like a load.
   bool is_written_here = false;
+  bool is_loaded_here = false;  ///< Set by a drain if the value is the result of a load of this node.
 };
 
 /// Returns the record that a slot holds, in the form that merges compare.

@@ -169,8 +169,9 @@ Drained drain(const Shard& shard, std::uint64_t& next, std::uint64_t end, Change
       continue;
     if (bytes == 0) return Drained::more;
     if (!sent.add(event.where())) continue;
-    const bool is_written_here = known.cell && known.block()->provenance() == Provenance::written;
-    append({held, BlockRef::share(shard.value_to_send(held, known.block(), now)), false, is_written_here},
+    const auto is = [&](Provenance which) { return known.cell && known.block()->provenance() == which; };
+    append({held, BlockRef::share(shard.value_to_send(held, known.block(), now)), false,
+            is(Provenance::written), is(Provenance::loaded)},
            bytes, out);
   }
   return Drained::done;

@@ -80,6 +80,7 @@ struct Send {
   LinkId link;
   Frame frame;
   bool is_compressed = false;  ///< If true, it is true for all later frames of the link.
+  bool may_wait = false;       ///< The frame may wait a millisecond for another frame of its link.
 };
 /// Asks the driver to deliver the queued frames and close the connection. The engine expects no answer.
 struct Disconnect {

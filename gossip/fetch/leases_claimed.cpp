@@ -276,7 +276,8 @@ void Leases::send_end(Now now, crdt::KeyHash hash, Link& owner, std::uint64_t le
       end.records.push_back(*std::move(held));
     }
   }
-  outbox_.send(owner, end);
+  // The stored record is about to be streamed, so the two messages can share a packet.
+  outbox_.send(owner, outbox_.encode_for(owner, end), !end.records.empty());
 }
 
 SteadyMs Leases::Claiming::due() const {

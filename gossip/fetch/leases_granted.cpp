@@ -161,6 +161,8 @@ void Leases::forward_result(Now now, const Link& from, const ReceivedClaim& end)
   const crdt::KeyHash hash = end.hash;
   const auto held = leases_.find(hash);
   if (held == leases_.end()) return;
+  if (held->second.queue.empty() && held->second.holder == from.id)
+    return static_cast<void>(leases_.erase(held));
   const crdt::Incoming& record = end.records.front();
   const crdt::Outgoing loaded{
       record.meta, crdt::BlockRef{crdt::Block::make(record.key, record.value, false, record.attributes)}};

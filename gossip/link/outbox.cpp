@@ -32,9 +32,9 @@ Frame Outbox::encode_for(const Link& link, const Message& whole) {
   return encode_once(withheld ? *withheld : message);
 }
 
-void Outbox::send(Link& link, Frame frame) {
+void Outbox::send(Link& link, Frame frame, bool may_wait) {
   const std::size_t bytes = frame->size();
-  outputs_.emplace_back(Send{link.id, std::move(frame), link.session.is_compressed()});
+  outputs_.emplace_back(Send{link.id, std::move(frame), link.session.is_compressed(), may_wait});
   link.window.unsent_ += bytes;
   unsent_ += bytes;
   link.activity.on_frame_sent(bytes);

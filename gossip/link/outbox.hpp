@@ -55,7 +55,7 @@ class Outbox {
   // -- Messages --------------------------------------------------------------------------------------
 
   void send(Link& link, const Message& message) { send(link, encode_for(link, message)); }
-  void send(Link& link, Frame frame);
+  void send(Link& link, Frame frame, bool may_wait = false);
   /// Sends a message that an atomic call or a confirmation waits for. If the send window is full, queues the
   /// message until there is space. The queue is bounded by count and not by bytes, so messages must be small.
   void send_or_defer(Link& link, const Message& message) { send_or_defer(link, encode_for(link, message)); }

@@ -196,7 +196,8 @@ void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const
     link.activity.on_chunks_expected(now.steady);
     if (record.meta.stamp.origin == store_.self()) last_large_ = std::max(last_large_, record.meta.stamp.hlc);
   }
-  outbox_.send(link, frame);
+  // Loaded values can be loaded again, and no confirmation waits for them alone.
+  outbox_.send(link, frame, std::ranges::all_of(records, &crdt::Outgoing::is_loaded_here));
   if (link.roles.role() == Role::ingress && link.speaks_receipts())
     link.receipts.on_records_sent(now.steady, link.activity.bytes_out());
 }

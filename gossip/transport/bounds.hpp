@@ -21,6 +21,8 @@ inline constexpr std::size_t write_buffers_max = 64;
 /// Maximum number of batches of engine output that the event loop handles before it polls the sockets again.
 inline constexpr int rounds_per_turn_max = 4;
 inline constexpr int accepts_per_turn_max = 64;
+/// Frames that may wait cause a write of their own at most this often.
+inline constexpr Ms late_flush_interval{1};
 
 inline constexpr int compression_level = 1;
 /// A compressed stream may refer back by 2^17 bytes, or 128 KiB. A stream with a larger window is rejected.

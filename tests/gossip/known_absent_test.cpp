@@ -44,6 +44,21 @@ TEST_CASE_METHOD(RegionWithRoom, "absent: only loads and confirming callers skip
   CHECK_FALSE(asks(first, {.purpose = FetchPurpose::load}));
 }
 
+TEST_CASE_METHOD(RegionWithRoom, "absent: a loaded value may wait for a packet, and a write never does",
+                 "[absent]") {
+  const auto load = [&](std::string_view key) {
+    const WallMs wall = wires.wall(first);
+    REQUIRE(first.store->finish_load(first.store->begin_load(key, wall), key, "v", hour, wall));
+  };
+  load("before");
+  wires.set(first, "written", "v");
+  wires.run(1s);
+  CHECK(first.frames_that_may_wait == 0);
+  load("alone");
+  wires.run(1s);
+  CHECK(first.frames_that_may_wait == 2);
+}
+
 TEST_CASE_METHOD(RegionWithRoom, "absent: a member asks while a neighbour is late", "[absent]") {
   wires.stall(third, first);
   wires.run(1200ms);

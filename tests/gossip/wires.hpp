@@ -53,6 +53,7 @@ class Wires {
     std::vector<Decision> decisions;
     std::vector<Confirmed> confirmed;
     std::uint64_t claims = 0;
+    std::uint64_t frames_that_may_wait = 0;
     std::size_t inputs_at_once = 0;  ///< Wake-ups without time passing: a timer that never settles.
 
     [[nodiscard]] bool logged(std::string_view part) const {
@@ -334,6 +335,7 @@ class Wires {
   }
 
   void on_send(Node& node, const Send& send) {
+    node.frames_that_may_wait += send.may_wait ? 1 : 0;
     if (Stranger* stranger = find_stranger(node, send.link)) {
       stranger->heard.push_back(send.frame);
       if (!stranger->reads) return;

@@ -210,6 +210,7 @@ void Driver::do_turn(Now now) {
   advance_handshakes(now);
   run_engine(now);
   perform_outputs();
+  flush_waiting_frames(now.steady);
   close_delivered(now.steady);
   tune_congestion(now.steady);
   upkeep_.run(now);
@@ -262,6 +263,7 @@ void Driver::arm(SteadyMs now) {
   if (!to_flush_.empty() || !paused_.empty() || !events_.empty() || !outputs_.empty() ||
       !handshakes_due_.empty())
     next = now;
+  if (!to_flush_later_.empty()) next = std::min(next, next_late_flush_);
   next = std::min(next, log_book_.due());
   {
     const crdt::Lock lock{engine_mutex_};

@@ -110,6 +110,7 @@ class Driver final : private ConnectionOwner {
     call_and_ignore_exceptions([&] { on_answer_(std::move(answer)); });
   }
   void flush_links();
+  void flush_waiting_frames(SteadyMs now);
   void disconnect(LinkId link, SteadyMs give_up_at);
   void close_delivered(SteadyMs now);
 
@@ -175,8 +176,10 @@ class Driver final : private ConnectionOwner {
   std::atomic<bool> is_alone_{true};  // There was no connection at the end of the last turn.
   std::deque<Output> outputs_;        // Outputs taken from the engine and not yet performed.
   std::vector<LinkEvent> events_;
-  std::vector<LinkId> to_flush_;  // Links that may have output to write.
-  std::vector<LinkId> paused_;    // Links that may not read again until the loop's next iteration.
+  std::vector<LinkId> to_flush_;        // Links that may have output to write.
+  std::vector<LinkId> paused_;          // Links that may not read again until the loop's next iteration.
+  std::vector<LinkId> to_flush_later_;  // Links whose only output is frames that may wait.
+  SteadyMs next_late_flush_{};
   std::vector<LinkId> disconnected_;
   std::deque<LinkId> handshakes_due_;  // Links that wait for a handshake step, oldest first.
   LogBook log_book_;                   // Rate-limits the transport's own warnings.

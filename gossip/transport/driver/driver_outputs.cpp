@@ -1,4 +1,5 @@
 // gossip/transport/driver/driver_outputs.cpp – performs the engine's outputs.
+#include <algorithm>
 #include <utility>
 
 #include "gossip/core/address.hpp"
@@ -65,7 +66,22 @@ void Driver::perform(Send& send) {
   Connection* connection = find(send.link);
   if (connection == nullptr) return;
   connection->send(std::move(send.frame), send.is_compressed);
-  if (to_flush_.empty() || to_flush_.back() != send.link) to_flush_.push_back(send.link);
+  if (send.may_wait) {
+    if (std::ranges::find(to_flush_later_, send.link) == to_flush_later_.end())
+      to_flush_later_.push_back(send.link);
+  } else if (to_flush_.empty() || to_flush_.back() != send.link) {
+    to_flush_.push_back(send.link);
+  }
+}
+
+/// Writes the frames that may wait, and that no other frame has taken along. The first ones after a quiet
+/// time go at once, so only a busy node delays any.
+void Driver::flush_waiting_frames(SteadyMs now) {
+  if (to_flush_later_.empty() || now < next_late_flush_) return;
+  next_late_flush_ = now + late_flush_interval;
+  to_flush_.insert(to_flush_.end(), to_flush_later_.begin(), to_flush_later_.end());
+  to_flush_later_.clear();
+  perform_outputs();
 }
 
 void Driver::disconnect(LinkId link, SteadyMs give_up_at) {
@@ -83,6 +99,7 @@ void Driver::disconnect(LinkId link, SteadyMs give_up_at) {
 
 void Driver::flush_links() {
   for (const auto link : std::exchange(to_flush_, {})) {
+    std::erase(to_flush_later_, link);
     Connection* connection = find(link);
     if (connection == nullptr) continue;
     const auto flushed = connection->flush();

@@ -464,7 +464,7 @@ class Text {
     line("mark");
   }
   void add(const std::vector<crdt::Outgoing>& records) {
-    for (const auto& [meta, block, is_held, is_written_here] : records) {
+    for (const auto& [meta, block, is_held, is_written_here, is_loaded_here] : records) {
       line(static_cast<std::uint64_t>(meta.hash), meta.stamp.hlc.raw, n(meta.stamp.origin), meta.as_of.raw,
            meta.ttl_ms, meta.deleted, is_held);
       if (!block) continue;
