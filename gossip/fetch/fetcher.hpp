@@ -85,7 +85,10 @@ class Fetcher : Component {
   void on_joining_tick(Now now);
   void on_round(Now now) {
     // The test takes links × members steps, so it is made only while its result can matter.
-    is_in_step_ = store_.shares_keys() && replica_.highest_gc_horizon().is_zero() && doubts_.is_in_step(now);
+    const bool has_stalled = is_round_overdue(now);
+    round_at_ = now.steady;
+    is_in_step_ = !has_stalled && store_.shares_keys() && replica_.highest_gc_horizon().is_zero() &&
+                  doubts_.is_in_step(now);
     probes_.expire(now);
     std::erase_if(denials_, [&](const auto& each) { return now.steady >= each.second.until; });
   }
@@ -149,6 +152,11 @@ class Fetcher : Component {
 
   void serve(Now now, Waiter waiter);
   [[nodiscard]] bool is_known_absent(Now now, crdt::KeyHash hash);
+  /// Returns true if this node has stalled. Confirmations may have skipped it, and their writes are still
+  /// unread.
+  [[nodiscard]] bool is_round_overdue(Now now) const {
+    return now.steady - round_at_ > timing::round_interval * 5 / 4;
+  }
   [[nodiscard]] Fetching* find_or_add(Now now, crdt::KeyHash hash, bool is_ahead = false);
   void adopt_denials(Now now, crdt::KeyHash hash, Fetching& fetching);
   void extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at);
@@ -183,6 +191,7 @@ class Fetcher : Component {
   std::map<crdt::KeyHash, Denials> denials_;    // Invariant: at most limits::fetches_max.
   std::vector<FetchEnded> ended_for_calls_;
   bool is_in_step_ = false;  // As of the last round, unless a neighbour's link has closed since.
+  SteadyMs round_at_{};
   // What lost_version() returns for each key. Cleared when full.
   std::map<crdt::KeyHash, crdt::Version> lost_;
 };

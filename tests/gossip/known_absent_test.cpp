@@ -59,6 +59,15 @@ TEST_CASE_METHOD(RegionWithRoom, "absent: a loaded value may wait for a packet, 
   CHECK(first.frames_that_may_wait == 2);
 }
 
+TEST_CASE_METHOD(RegionWithRoom, "absent: a member asks after a short stall of its own", "[absent]") {
+  const bool has_had_round = GENERATE(false, true);
+  const FetchRequest request{.hash = first.store->hash("absent"), .expects_confirmed = true};
+  const Now woken{.steady = wires.now(first).steady + 300ms, .wall = wires.wall(first) + 300ms};
+  if (has_had_round) first.engine->wake(woken);
+  first.engine->fetch(woken, {&request, 1});
+  CHECK(first.stats().fetches == 1);
+}
+
 TEST_CASE_METHOD(RegionWithRoom, "absent: a member asks while a neighbour is late", "[absent]") {
   wires.stall(third, first);
   wires.run(1200ms);
