@@ -29,6 +29,7 @@ crdt_sources = files(
   'shard/stub_ledger.cpp',
   'shard/unsent_values.cpp',
   'shard/use_order.cpp',
+  'store/call_samples.cpp',
   'store/caller_listing.cpp',
   'store/caller_loads.cpp',
   'store/caller_store.cpp',

@@ -70,6 +70,7 @@ WriteToken Cache::set(std::string_view key, std::string_view value) {
   Impl& cache = impl();
   if (!cache.sets_inline) [[unlikely]]
     return set(key, value, SetOptions{});
+  cache.store.samples().note_write(key);
   return cache.set(key, value, cache.policy.plain_ttl());
 }
 
@@ -78,6 +79,7 @@ WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions o
   check_value(value);
   Impl& cache = impl();
   cache.policy.check(options);
+  cache.store.samples().note_write(key);
   if (cache.sets_inline && cache.policy.is_plain(options)) [[likely]]
     return cache.set(key, value, cache.policy.plain_ttl(options));
   return Impl::token_of(cache.role().set(std::array{std::pair{key, value}}, options));
@@ -93,6 +95,7 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
   for (const auto& [key, value] : entries) {
     check_key(key);
     check_value(value);
+    impl().store.samples().note_write(key);
   }
   impl().policy.check(options);
   return Impl::token_of(impl().role().set(entries, options));
@@ -102,6 +105,7 @@ std::optional<WriteToken> Cache::update_with(std::string_view key, const Fetched
                                              const ValueChange& change, const SetOptions& options) {
   check_key(key);
   impl().policy.check(options);
+  impl().store.samples().note_write(key);
   const std::optional<crdt::Stamp> written = impl().role().update(key, fetched.block.get(), change, options);
   return written ? std::optional{Impl::token_of(*written)} : std::nullopt;
 }
@@ -109,7 +113,10 @@ std::optional<WriteToken> Cache::update_with(std::string_view key, const Fetched
 WriteToken Cache::erase(std::string_view key) { return erase_many({&key, 1}); }
 
 WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
-  for (const std::string_view key : keys) check_key(key);
+  for (const std::string_view key : keys) {
+    check_key(key);
+    impl().store.samples().note_write(key);
+  }
   return Impl::token_of(impl().role().erase(keys));
 }
 
@@ -126,5 +133,9 @@ crdt::Store& Inspector::store(Cache& cache) { return cache.impl_->store; }
 gossip::Loop& Inspector::loop(Cache& cache) { return cache.impl_->loop; }
 
 gossip::NodeClock& Inspector::clock(Cache& cache) { return cache.impl_->clock; }
+
+std::vector<KindReads> Inspector::reads_by_label(const Cache& cache) {
+  return cache.impl().usage_book.reads_by_label(cache.impl().port.steady());
+}
 
 }  // namespace geolru

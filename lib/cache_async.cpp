@@ -87,6 +87,7 @@ void Cache::Impl::load_async(AsyncCalls::Load&& load, bool* hit, Done done) {
 
 void Cache::Impl::write_async(const gossip::CallRequest& request, const gossip::Errand& errand,
                               WriteCallback done) {
+  store.samples().note_write(request.operation.key);
   const std::optional<crdt::Stamp> write = role().try_write(request.operation, errand);
   auto finish = [write, then = std::move(done)](const auto& result) {
     if constexpr (requires { result.stamp; }) return deliver(then, token_of(result.stamp));

@@ -16,6 +16,7 @@
 #include "gossip/transport/loop.hpp"
 #include "lib/config/setup.hpp"
 #include "lib/load/async_calls.hpp"
+#include "lib/observe/usage_book.hpp"
 #include "lib/observe/watchers.hpp"
 #include "lib/prefix_types.hpp"
 #include "lib/snapshot_dir.hpp"
@@ -113,6 +114,7 @@ struct GEOLRU_HIDDEN Cache::Impl final : Core {
   Watchers watchers{store, clock};
   AsyncCalls async{*this};
   PrefixTypes prefix_types;
+  UsageBook usage_book{store};
   std::atomic<std::uint32_t> writes_after_close{0};
 
   std::optional<ForkRegistration> fork_registration;

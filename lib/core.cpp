@@ -100,6 +100,7 @@ gossip::CallRequest Core::set_request(std::string_view key, std::string_view val
 gossip::CallRequest Core::prepare(crdt::Operation operation, const AtomicOptions& options) {
   check_key(operation.key);
   policy.check(options.set);
+  store.samples().note_write(operation.key);
   if (options.timeout && *options.timeout <= crdt::Ms::zero()) {
     throw std::invalid_argument{"geolru: AtomicOptions::timeout is " +
                                 std::to_string(options.timeout->count()) +

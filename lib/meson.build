@@ -43,6 +43,7 @@ lib_sources = files(
   'observe/metrics.cpp',
   'observe/scan_peers.cpp',
   'observe/stats.cpp',
+  'observe/usage_book.cpp',
   'observe/watchers.cpp',
   'observe/why.cpp',
   'prefix_types.cpp',

@@ -235,6 +235,7 @@ lib_tests = files(
   'lib/typed_test.cpp',
   'lib/unload_test.cpp',
   'lib/update_test.cpp',
+  'lib/usage_test.cpp',
   'lib/verify_test.cpp',
   'lib/watch_test.cpp',
   'lib/why_test.cpp',

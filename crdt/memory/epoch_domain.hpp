@@ -51,7 +51,8 @@ class EpochDomain {
   /// A guard must be destroyed on the thread that made it.
   class Guard {
    public:
-    explicit Guard(EpochDomain& domain) noexcept : domain_{domain}, slot_{domain.own_participant().slot} {
+    [[gnu::always_inline]] explicit Guard(EpochDomain& domain) noexcept
+        : domain_{domain}, slot_{domain.own_participant().slot} {
       if (slot_.epoch.load(std::memory_order_relaxed) != idle) [[unlikely]] {
         entry_ = domain.enter_slowly(slot_);
         return;
@@ -74,12 +75,13 @@ class EpochDomain {
     Guard(const Guard&) = delete;
     Guard& operator=(const Guard&) = delete;
 
-    /// Counts a hit of this thread.
-    void count_hit() const noexcept {
-      if (entry_ == Entered::own_slot) [[likely]]
-        slot_.hits.store(slot_.hits.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-      else
-        slot_.hits.fetch_add(1, std::memory_order_relaxed);
+    /// Counts a hit of this thread, and returns its serial number.
+    std::uint64_t count_hit() const noexcept {  // NOLINT(modernize-use-nodiscard): the count is the point.
+      if (entry_ != Entered::own_slot) [[unlikely]]
+        return slot_.hits.fetch_add(1, std::memory_order_relaxed) + 1;
+      const std::uint64_t hits = slot_.hits.load(std::memory_order_relaxed) + 1;
+      slot_.hits.store(hits, std::memory_order_relaxed);
+      return hits;
     }
 
    private:

@@ -35,9 +35,11 @@ inline StoreCore::Lookup StoreCore::prepare(const EpochDomain::Guard&, std::stri
   const WallMs now = clock_.now(wall);
   const Block* block = wanted.shard->look_up(wanted.probe, wanted.cleared_at, wanted.place, key, now);
   if (block != nullptr) [[likely]] {
-    reading.count_hit();
-  } else {
-    wanted.shard->misses.fetch_add(1, std::memory_order_relaxed);
+    if (samples_.wants(CallSamples::hit, reading.count_hit())) [[unlikely]]
+      samples_.add(CallSamples::hit, key);
+  } else if (samples_.wants(CallSamples::miss,
+                            wanted.shard->misses.fetch_add(1, std::memory_order_relaxed) + 1)) {
+    samples_.add(CallSamples::miss, key);
   }
   return block;
 }

@@ -86,6 +86,19 @@ Json staleness(Node& node, const Arguments&) {
   return {{"staleness_ms", ages}, {"staleness_of_all_ms", ages_of_all}};
 }
 
+Json usage(Node& node, const Arguments&) {
+  const Usage used = node.cache.usage();
+  Json kinds = Json::array(), keys = Json::array();
+  for (const auto& [name, reads, writes, hit_ratio] : used.kinds)
+    kinds.push_back({{"name", name},
+                     {"reads_per_second", reads},
+                     {"writes_per_second", writes},
+                     {"hit_ratio", hit_ratio}});
+  for (const auto& [key, reads, writes] : used.hot_keys)
+    keys.push_back({{"key", key}, {"reads_per_second", reads}, {"writes_per_second", writes}});
+  return {{"kinds", kinds}, {"hot_keys", keys}};
+}
+
 Json health(Node& node, const Arguments&) {
   const Health state = node.cache.health();
   Json problems = Json::array();
@@ -272,6 +285,8 @@ constexpr std::array inspect_table{
     Command{"health", "health: whether the node is ready, caught up and warm, and its problems", 0, 0,
             health},
     Command{"stats", "stats", 0, 0, stats},
+    Command{"usage", "usage: the busiest kinds of keys and the hottest keys of this node's calls", 0, 0,
+            usage},
     Command{"why", "why KEY: which write won here and how it came, or why there is nothing", 1, 1, why},
     Command{"view",
             "view: members, staleness, stats, links and the last writes at once, as a page shows them", 0, 0,

@@ -33,12 +33,22 @@ bool is_fixed(std::string_view word, bool is_first) {
 
 }  // namespace
 
-KeyKind kind_of_key(std::string_view key) {
+std::string_view first_word_of(std::string_view name) {
+  return {name.begin(), std::ranges::find_if_not(name, is_word_byte)};
+}
+
+KeyKind kind_of_key(std::string_view key) { return named_kind_of_key(key).kind; }
+
+NamedKind named_kind_of_key(std::string_view key) {
   if (key.starts_with(database_prefix)) key.remove_prefix(database_prefix.size());
   std::uint64_t kind = 0;
-  const auto add = [&](std::string_view word) { kind = crdt::mix(kind + crdt::hash_content(word)); };
+  std::string_view prefix;
+  const auto add = [&](std::string_view word) {
+    kind = crdt::mix(kind + crdt::hash_content(word));
+    prefix = {prefix.empty() ? word.begin() : prefix.begin(), word.end()};
+  };
   for (unsigned words = 0; words < kind_words_max && !key.empty();) {
-    const std::string_view word{key.begin(), std::ranges::find_if_not(key, is_word_byte)};
+    const std::string_view word = first_word_of(key);
     key.remove_prefix(word.size());
     const bool is_last = key.empty();
     if (!word.empty() && !is_version(word)) {
@@ -53,7 +63,7 @@ KeyKind kind_of_key(std::string_view key) {
     if (is_last || (key.front() == '/' && words != 0)) break;  // Ignores the rest of a path.
     key.remove_prefix(1);
   }
-  return KeyKind{kind};
+  return {KeyKind{kind}, prefix};
 }
 
 }  // namespace geolru::gossip

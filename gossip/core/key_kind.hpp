@@ -13,4 +13,11 @@ enum class KeyKind : std::uint64_t { none };
 /// a version are skipped. So `session:7`, `:1:session:Ab3xQ` and `session7` are of one kind.
 [[nodiscard]] KeyKind kind_of_key(std::string_view key);
 
+struct NamedKind {
+  KeyKind kind{};
+  std::string_view name;  ///< The part of the key from the kind's first word to its last.
+};
+[[nodiscard]] NamedKind named_kind_of_key(std::string_view key);
+[[nodiscard]] std::string_view first_word_of(std::string_view name);
+
 }  // namespace geolru::gossip

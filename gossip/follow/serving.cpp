@@ -42,6 +42,7 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
   if (is<errand::Loaded>(errand)) return on_loaded(now, follower, call);
   if (may_write(errand) && store_.clock().tick(now.wall) > call.time)
     return followers_.close(now, follower, came_too_late);
+  sample(now, call);
   if (is<errand::Set, errand::Erase>(errand)) return write(now, follower, call);
   const Wait* const wait = std::get_if<Wait>(&errand);
   const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(call.id));
@@ -66,6 +67,31 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
     read(now, follower, call, number);
   } else {
     on_load(now, follower, call, number);
+  }
+}
+
+/// Counts a follower's call in this node's usage. Reads and erases name their keys only by hashes.
+void Serving::sample(Now now, const FollowerCall& call) {
+  using crdt::CallSamples;
+  CallSamples& samples = store_.samples();
+  const auto add = [&](CallSamples::Type type, crdt::KeyHash hash, const crdt::BlockRef& held, KeyKind kind) {
+    if (!samples.wants(type)) return;
+    const std::string_view key = held ? held->key() : call.operation.key;
+    key.empty() ? samples.add(type, hash, static_cast<std::uint64_t>(kind)) : samples.add(type, key);
+  };
+  if (is<errand::Set, errand::Decide>(call.errand)) {
+    samples.note_write(call.operation.key);
+  } else if (const auto* erase = std::get_if<errand::Erase>(&call.errand)) {
+    for (const crdt::KeyHash hash : erase->hashes) {
+      if (hash != crdt::clear_hash && !crdt::is_tag_hash(hash))
+        add(CallSamples::write, hash, store_.peek(hash).value_or(crdt::Outgoing{}).block, KeyKind::none);
+    }
+  } else if (is<errand::Read, errand::Load>(call.errand)) {
+    const auto* const read = std::get_if<errand::Read>(&call.errand);
+    const crdt::KeyHash hash = read != nullptr ? call.hash : store_.hash(call.operation.key);
+    const crdt::Outgoing held = store_.peek(hash).value_or(crdt::Outgoing{});
+    add(store_.serves(held, now.wall) ? CallSamples::hit : CallSamples::miss, hash, held.block,
+        read != nullptr ? read->kind : KeyKind::none);
   }
 }
 

@@ -77,6 +77,7 @@ class Serving : Component {
   using Flights = std::map<crdt::KeyHash, Flight>;
 
   [[nodiscard]] static std::uint64_t number_of(LinkId link, std::uint64_t id);
+  void sample(Now now, const FollowerCall& call);
   [[nodiscard]] bool has_room(const Follower& follower, const Running& call) const;
   void begin(Follower& follower, std::uint64_t number, const Running& call);
   [[nodiscard]] Follower* asker_of(std::uint64_t number);

@@ -139,6 +139,7 @@ std::optional<std::chrono::milliseconds> Cache::touch(std::string_view key, std:
                                   .ttl = ttl,
                                   .renewal = options.renews ? crdt::Renewal::half : crdt::Renewal::none};
   const auto slack = std::chrono::floor<crdt::Ms>(options.slack * ttl);
+  cache.store.samples().note_write(key);
   const crdt::BlockRef entry = cache.role().touch(operation, slack);
   if (!entry) return std::nullopt;
   return std::max(entry->fresh_until() - cache.store.clock().now(cache.clock.now()), crdt::Ms{1});

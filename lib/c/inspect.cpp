@@ -13,6 +13,7 @@ using StatsReport = Report<geolru_stats, geolru_stat>;
 using HealthReport = Report<geolru_health, geolru_problem>;
 using MembersReport = Report<geolru_members, geolru_member>;
 using StalenessReport = Report<geolru_staleness, geolru_region_staleness>;
+using UsageReport = Report<geolru_usage, geolru_usage_item>;
 using WhyReport = Report<geolru_why>;
 
 int64_t ms_since_1970(std::chrono::system_clock::time_point time) {
@@ -165,6 +166,22 @@ geolru_status geolru_staleness_get(const geolru_cache* cache, geolru_staleness**
 }
 
 void geolru_staleness_free(geolru_staleness* staleness) { c_api::StalenessReport::destroy(staleness); }
+
+geolru_status geolru_usage_get(const geolru_cache* cache, geolru_usage** out) {
+  return c_api::UsageReport::make(out, [&](c_api::UsageReport& report) {
+    const geolru::Usage usage = c_api::cache_of(cache).usage();
+    std::size_t count = 0;  // Both lists share one array.
+    for (const auto& [name, reads, writes, hit_ratio] : usage.kinds)
+      report.append({report.keep(name), name.size(), reads, writes, hit_ratio}, report.kinds, count);
+    for (const auto& [key, reads, writes] : usage.hot_keys)
+      report.append({report.keep(key), key.size(), reads, writes, 0}, report.kinds, count);
+    report.kind_count = usage.kinds.size();
+    report.hot_keys = report.kinds + report.kind_count;
+    report.hot_key_count = usage.hot_keys.size();
+  });
+}
+
+void geolru_usage_free(geolru_usage* usage) { c_api::UsageReport::destroy(usage); }
 
 geolru_status geolru_why_get(const geolru_cache* cache, const char* key, size_t key_size, geolru_why** out) {
   return c_api::WhyReport::make(out, [&](c_api::WhyReport& report) {

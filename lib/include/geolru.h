@@ -566,6 +566,25 @@ typedef struct geolru_staleness {
 GEOLRU_API geolru_status geolru_staleness_get(const geolru_cache* cache, geolru_staleness** out);
 GEOLRU_API void geolru_staleness_free(geolru_staleness* staleness);
 
+typedef struct geolru_usage_item {
+  const char* name;  ///< A kind's name, or a key. It is followed by a NUL, and may also contain some.
+  size_t name_size;
+  double reads_per_second;
+  double writes_per_second;
+  double hit_ratio;  ///< 0 for a key.
+} geolru_usage_item;
+
+/// See `geolru::Usage`.
+typedef struct geolru_usage {
+  const geolru_usage_item* kinds;
+  size_t kind_count;
+  const geolru_usage_item* hot_keys;
+  size_t hot_key_count;
+} geolru_usage;
+
+GEOLRU_API geolru_status geolru_usage_get(const geolru_cache* cache, geolru_usage** out);
+GEOLRU_API void geolru_usage_free(geolru_usage* usage);
+
 typedef struct geolru_why {
   const char* text;   ///< All of this as one line for people.
   const char* state;  ///< Such as "served", "expired" or "never_seen".

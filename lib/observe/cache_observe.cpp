@@ -35,6 +35,8 @@ Subscription Cache::watch(Watch selected, std::function<void(const Event&)> call
   return Subscription{cache.watchers.add(std::move(selected), std::move(callback))};
 }
 
+Usage Cache::usage() const { return impl().usage_book.usage(impl().port.steady()); }
+
 std::uint64_t Cache::hash(std::string_view key) const {
   return static_cast<std::uint64_t>(impl().store.hash(key));
 }

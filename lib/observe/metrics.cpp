@@ -12,6 +12,7 @@
 
 #include "crdt/hexadecimal.hpp"
 #include "crdt/text.hpp"
+#include "lib/inspect.hpp"
 #include "lib/observe/metric_table.hpp"
 
 namespace geolru {
@@ -178,11 +179,19 @@ void expose_stats(Exposition& out, const Stats& stats) {
   }
 }
 
+void expose_kinds(Exposition& out, const std::vector<KindReads>& kinds) {
+  out.begin_metric("geolru_kind_hits_total", "Estimated hits of the keys that begin with this word.");
+  for (const KindReads& kind : kinds) out.add(std::to_string(kind.hits), {{"kind", kind.label}});
+  out.begin_metric("geolru_kind_misses_total", "Estimated misses of the keys that begin with this word.");
+  for (const KindReads& kind : kinds) out.add(std::to_string(kind.misses), {{"kind", kind.label}});
+}
+
 void expose_cache(Exposition& out, const Cache& cache) {
   expose_identity(out, cache.members());
   expose_health(out, cache.health());
   expose_staleness(out, cache.staleness());
   expose_stats(out, cache.stats());
+  expose_kinds(out, Inspector::reads_by_label(cache));
 }
 
 }  // namespace

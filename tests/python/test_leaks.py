@@ -87,6 +87,7 @@ def test_reads_writes_and_reports(cache):
         await cache.aconfirm(await cache.aset(key, Tracked())), await cache.aerase(key)
         cache.erase(key), cache.erase_many([key]), cache.erase_tag("tag"), cache.clear()
         cache.stats(), cache.health(), cache.members(), cache.staleness(), cache.prometheus_text()
+        cache.usage()
         with pytest.raises(LookupError):
             cache.update(key, Tracked().fail)
     repeat(calls)

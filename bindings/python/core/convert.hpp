@@ -57,6 +57,7 @@ inline Ref to_python(const std::string& text) { return to_text(text); }
 inline Ref to_python(const char* text) { return to_text(text); }
 inline Ref to_python(const Value& value) { return to_bytes(value.view()); }
 inline Ref to_python(const WriteToken& token) { return to_text(token.to_string()); }
+inline Ref to_python(double number) { return Ref{PyFloat_FromDouble(number)}; }
 inline Ref to_python(Ms span) { return Ref{PyFloat_FromDouble(std::chrono::duration<double>{span}.count())}; }
 inline Ref to_python(std::chrono::system_clock::time_point time) {
   return to_python(std::chrono::duration_cast<Ms>(time.time_since_epoch()));

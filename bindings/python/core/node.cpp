@@ -176,6 +176,7 @@ void define_node(PyObject* module) {
       entry<node_stats>("stats"),
       entry<node_members>("members"),
       entry<node_staleness>("staleness"),
+      entry<node_usage>("usage"),
       entry<node_health>("health"),
       entry<node_why>("why"),
       entry<node_prometheus_text>("prometheus_text"),

@@ -87,6 +87,7 @@ Ref node_scan(Node& node, Arguments arguments);
 Ref node_stats(Node& node, Arguments);
 Ref node_members(Node& node, Arguments);
 Ref node_staleness(Node& node, Arguments);
+Ref node_usage(Node& node, Arguments);
 Ref node_health(Node& node, Arguments);
 Ref node_why(Node& node, Arguments arguments);
 Ref node_prometheus_text(Node& node, Arguments);

@@ -80,6 +80,20 @@ Ref node_staleness(Node& node, Arguments) {
   return list_of(without_gil([&] { return node.cache().staleness(); }), staleness_fields);
 }
 
+Ref node_usage(Node& node, Arguments) {
+  const Usage usage = without_gil([&] { return node.cache().usage(); });
+  const auto rates = [](const auto& of) {
+    Fields fields;
+    fields.add("reads_per_second", of.reads_per_second).add("writes_per_second", of.writes_per_second);
+    return fields;
+  };
+  const auto kind = [&](const Usage::Kind& of) {
+    return rates(of).add("name", to_key(of.name)).add("hit_ratio", of.hit_ratio).take();
+  };
+  const auto key = [&](const Usage::Key& of) { return rates(of).add("key", to_key(of.key)).take(); };
+  return tuple_of(list_of(usage.kinds, kind), list_of(usage.hot_keys, key));
+}
+
 Ref node_health(Node& node, Arguments) {
   const Health health = without_gil([&] { return node.cache().health(); });
   return Fields{}

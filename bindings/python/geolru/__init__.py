@@ -14,7 +14,7 @@ from ._core import version as __version__
 from ._decisions import KEEP, Unreachable
 from ._options import Duration, Key, Loaded, ManualClock, Reach, WriteToken
 from ._protocols import CachedFunction
-from ._records import Event, Found, Health, Member, Problem, Staleness, Stats, Why
+from ._records import Event, Found, Health, Member, Problem, Staleness, Stats, Usage, Why
 from ._warnings import AmbiguousKeyWarning, ResultTypeWarning
 from ._watch import Subscription
 from ._workers import open_all
@@ -22,5 +22,5 @@ from ._workers import open_all
 __all__ = [
     "KEEP", "AmbiguousKeyWarning", "Cache", "CachedFunction", "Codec", "Duration", "Event", "Found", "Health",
     "Key", "Loaded", "ManualClock", "Member", "Problem", "Reach", "ResultTypeWarning", "Staleness", "Stats",
-    "Subscription", "Unreachable", "Why", "WriteToken", "__version__", "open_all",
+    "Subscription", "Unreachable", "Usage", "Why", "WriteToken", "__version__", "open_all",
 ]

@@ -193,6 +193,11 @@ class Cache(Constructible, Reading, Loading, Atomic):
         """Returns how far this node may be behind each other region."""
         return [_records.Staleness(each) for each in self._node().staleness()]
 
+    def usage(self) -> _records.Usage:
+        """Returns the busiest kinds of keys, with their hit ratios, and the 20 hottest keys."""
+        kinds, keys = self._node().usage()
+        return _records.Usage(kinds=[*map(_records.KindUsage, kinds)], hot_keys=[*map(_records.KeyUsage, keys)])
+
     def why(self, key: Key) -> _records.Why:
         """Explains which write of `key` won on this node and how it came, or why `get` misses."""
         return _records.why(self._node().why(key))

@@ -61,6 +61,30 @@ class Staleness(Record):
     age_of_all: float
 
 
+class KindUsage(Record):
+    """The calls of the keys with the same leading words. `hit_ratio` is that of this node's own memory."""
+
+    name: str | bytes
+    reads_per_second: float
+    writes_per_second: float
+    hit_ratio: float
+
+
+class KeyUsage(Record):
+    """The calls of one key. `key` is bytes if it is not valid UTF-8."""
+
+    key: str | bytes
+    reads_per_second: float
+    writes_per_second: float
+
+
+class Usage(Record):
+    """Estimates from a sample of the calls of about the last minute, the most frequent first."""
+
+    kinds: list[KindUsage]
+    hot_keys: list[KeyUsage]
+
+
 class Problem(Record):
     """`code` is a stable word for alerts, and `text` says what to do."""
 

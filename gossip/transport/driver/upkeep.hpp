@@ -24,6 +24,7 @@ class Upkeep {
       step_ = std::clamp<std::size_t>(slots / (sweep_pass / sweep_period), sweep_slots_min, sweep_slots_max);
       census_due_ = now.steady + census_period;
     }
+    store_.samples().run_reader(now.steady);
     if (!empty_) store_.sweep(step_, now.wall);
     due_ = empty_ ? census_due_ : now.steady + sweep_period;
   }

@@ -547,6 +547,10 @@ class GEOLRU_API Cache {
   /// listed once this node has caught up with it for the first time. Empty after `close`.
   [[nodiscard]] std::vector<Staleness> staleness() const;
 
+  /// Estimates which kinds of keys and which keys this node's calls used in about the last minute. A member
+  /// includes the calls that it executes for followers. The result holds keys, which may be secrets.
+  [[nodiscard]] Usage usage() const;
+
   /// Every known node, this one included, in no particular order. After `close`, this node alone.
   [[nodiscard]] std::vector<Member> members() const;
 

@@ -35,6 +35,8 @@ inline constexpr char prometheus_content_type[] = "text/plain; version=0.0.4; ch
 /// - The gauges of Stats are in bytes and seconds.
 /// - `geolru_staleness_seconds` and `geolru_staleness_of_all_seconds` have a sample for each other region.
 /// - `geolru_ready`, `geolru_caught_up` and `geolru_problem` report Health.
+/// - `geolru_kind_hits_total` and `geolru_kind_misses_total` estimate the reads by the first word of their
+/// keys.
 ///
 /// In a label, a byte that is not valid UTF-8 appears as `\xNN`. The call takes every lock of the store in
 /// turn, like `Cache::stats`, so make it once for each scrape.

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <string>
+#include <vector>
 
 #include <geolru/counters.hpp>
 
@@ -57,6 +58,23 @@ struct Staleness {
   /// is known here. A member stops counting when it leaves, when a newer process holds its address, or after
   /// `max_ttl`. So after a crash this keeps growing, unless the member's address is used again.
   std::chrono::milliseconds age_of_all{};
+};
+
+/// Estimates from a sample of the calls of about the last minute, the most frequent first. A name or key that
+/// a member knows only by its hash is "#" and 16 hexadecimal digits.
+struct Usage {
+  /// Keys with the same leading words, such as "session" for `session:Ab3xQ`.
+  struct Kind {
+    std::string name = {};  ///< Empty for the keys without such words.
+    double reads_per_second = 0, writes_per_second = 0;
+    double hit_ratio = 0;  ///< The share of reads that found the value on this node. 0 without reads.
+  };
+  struct Key {
+    std::string key = {};  ///< Its first 1,024 bytes.
+    double reads_per_second = 0, writes_per_second = 0;
+  };
+  std::vector<Kind> kinds = {};    ///< At most 100.
+  std::vector<Key> hot_keys = {};  ///< At most 20.
 };
 
 /// The counters of a cache, and gauges: how things are now.
