@@ -20,6 +20,7 @@ server_scripts_dep = declare_dependency(dependencies : [server_lua_dep, openssl_
     implicit_include_directories : false))
 
 server_sources = files(
+  'command_stats.cpp',
   'commands/client.cpp',
   'commands/cluster.cpp',
   'commands/connection.cpp',
@@ -59,6 +60,7 @@ server_sources = files(
   'session/replies.cpp',
   'session/session.cpp',
   'session/session_batches.cpp',
+  'session/stopwatch.cpp',
 )
 
 # The library is linked statically, so that the server is one file. tools/check-conventions keeps the server to

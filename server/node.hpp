@@ -13,6 +13,7 @@
 
 #include <geolru/cache.hpp>
 
+#include "server/command_stats.hpp"
 #include "server/config/settings.hpp"
 #include "server/keys/hash_rewrites.hpp"
 #include "server/keys/key_locks.hpp"
@@ -81,6 +82,10 @@ struct Node {
 
   /// Resumes a blocked client. Does nothing if the client has disconnected.
   void resume(ClientId id) const;
+  void count_error(const Command* command, std::string_view text, bool is_rejected = false) {
+    metrics.command_errors.add();
+    command_stats.count_error(command, text, is_rejected);
+  }
   [[nodiscard]] bool is_loading() const { return metrics.loading.get() != 0; }
   /// Ends the loading once the cache has joined, and wakes the sessions that were held.
   void check_loading();
@@ -93,6 +98,7 @@ struct Node {
   std::size_t fetched_value_bytes = std::size_t{32} << 10;  ///< The largest value of recent fetches.
   bool is_stopping = false;
   Metrics metrics;
+  CommandStats command_stats;
   HashRewrites hash_rewrites;
   LimitedLog flush_log{LogLevel::info, 10, std::chrono::minutes{1}, "calls of FLUSHDB or FLUSHALL"};
   Workspace workspace;

@@ -68,6 +68,47 @@ void client_list(Call& call) {
   call.reply.text(lines);
 }
 
+/// CLIENT KILL address, or CLIENT KILL [ID id] [ADDR address] [SKIPME yes|no]
+void client_kill(Call& call) {
+  const Arguments words = call.arguments;
+  const bool is_short = words.size() == 3;
+  std::int64_t id = 0;
+  const std::string_view* address = is_short ? &words[2] : nullptr;
+  bool skips_caller = !is_short;
+  if (!is_short && words.size() % 2 != 0) throw CommandError{syntax_error};
+  for (std::size_t i = 2; i + 1 < words.size(); i += 2) {
+    if (is_word(words[i], "id")) {
+      id = to_integer(words[i + 1]).value_or(0);
+      if (id < 1) throw CommandError{"ERR client-id should be greater than 0"};
+    } else if (is_word(words[i], "addr")) {
+      address = &words[i + 1];
+    } else if (is_word(words[i], "skipme") && (is_word(words[i + 1], "yes") || is_word(words[i + 1], "no"))) {
+      skips_caller = is_word(words[i + 1], "yes");
+    } else {
+      throw CommandError{"ERR syntax error; geolru-server selects clients by ID or ADDR"};
+    }
+  }
+  if (id == 0 && address == nullptr)
+    throw CommandError{"ERR syntax error; geolru-server selects clients by ID or ADDR"};
+  std::size_t killed = 0;
+  for (const auto& [each, session] : call.node.sessions) {
+    if ((id != 0 && each != static_cast<ClientId>(id)) || (skips_caller && each == call.client.id) ||
+        (address != nullptr && session->transport().info().peer != *address))
+      continue;
+    ++killed;
+    // The caller's own connection closes only once this reply is on its way.
+    if (each != call.client.id) {
+      session->disconnect();
+    } else {
+      call.node.mailbox.post([&node = call.node, own = call.client.id] {
+        if (Session* const caller = node.find_session(own)) caller->disconnect();
+      });
+    }
+  }
+  if (is_short && killed == 0) throw CommandError{"ERR No such client"};
+  is_short ? call.reply.ok() : call.reply.integer(killed);
+}
+
 void client_setname(Call& call) {
   check_printable(call.arguments[2], "Client names");
   call.client.name = call.arguments[2];
@@ -212,6 +253,7 @@ std::span<const Command> client_commands() {
       {"client|help", 2, list_subcommands},
       {"client|id", 2, [](Call& call) { call.reply.integer(call.client.id); }},
       {"client|info", 2, [](Call& call) { call.reply.text(describe_client(call.node, call.session)); }},
+      {"client|kill", -3, client_kill},
       {"client|list", -2, client_list},
       {"client|setname", 3, client_setname},
       {"client|getname", 2, client_getname},

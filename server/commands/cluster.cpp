@@ -1,6 +1,7 @@
 // server/commands/cluster.cpp – WAIT, and the GEOLRU commands that concern the whole cluster.
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <set>
 
 #include "server/commands/numbers.hpp"
@@ -140,6 +141,33 @@ void report_health(Call& call) {
   }
 }
 
+void report_usage(Call& call) {
+  const Usage usage = call.node.cache.usage();
+  Reply& reply = call.reply;
+  const auto add_number = [&](std::string_view name, double number) {
+    std::array<char, 32> digits{};
+    const auto written = std::to_chars(digits.begin(), digits.end(), number, std::chars_format::fixed, 2);
+    reply.field(name).real({digits.begin(), written.ptr});
+  };
+  reply.map(2);
+  reply.field("kinds").array(usage.kinds.size());
+  for (const Usage::Kind& kind : usage.kinds) {
+    reply.map(4);
+    reply.field("name").bulk(kind.name);
+    add_number("reads_per_second", kind.reads_per_second);
+    add_number("writes_per_second", kind.writes_per_second);
+    add_number("hit_ratio", kind.hit_ratio);
+  }
+  reply.field("hot_keys").array(usage.hot_keys.size());
+  for (const Usage::Key& key : usage.hot_keys) {
+    reply.map(4);
+    reply.field("key").bulk(client_key(key.key));
+    reply.field("database").integer(database_of(key.key));
+    add_number("reads_per_second", key.reads_per_second);
+    add_number("writes_per_second", key.writes_per_second);
+  }
+}
+
 /// GEOLRU.COUNT name amount window-ms
 void count_in_window(Call& call) {
   const std::int64_t amount = call.integer(2);
@@ -184,6 +212,7 @@ std::span<const Command> cluster_commands() {
       {"geolru.members", 1, list_members},
       {"geolru.staleness", 1, report_staleness},
       {"geolru.health", 1, report_health},
+      {"geolru.usage", 1, report_usage},
       {"geolru.count", 4, count_in_window, Command::writes},
       {"geolru.erasetag", 2, erase_tag, Command::writes},
   });

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <array>
+#include <iomanip>
 #include <sstream>
 
 #include <geolru/version.hpp>
 
+#include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
 #include "server/keys/databases.hpp"
 
@@ -20,12 +22,12 @@ class InfoText {
   explicit InfoText(Arguments wanted) : wanted_{wanted} { text_ << std::fixed; }
 
   /// Starts a section. Returns false if its fields are not wanted.
-  bool section(std::string_view title) {
+  bool section(std::string_view title, bool is_default = true) {
     const auto selects = [&](std::string_view word) {
-      return is_word(word, to_lower(title)) || is_word(word, "all") || is_word(word, "default") ||
-             is_word(word, "everything");
+      return is_word(word, to_lower(title)) || is_word(word, "all") ||
+             (is_default && is_word(word, "default")) || is_word(word, "everything");
     };
-    if (!wanted_.empty() && std::ranges::none_of(wanted_, selects)) return false;
+    if (wanted_.empty() ? !is_default : std::ranges::none_of(wanted_, selects)) return false;
     text_ << (text_.tellp() > 0 ? "\r\n# " : "# ") << title << "\r\n";
     return true;
   }
@@ -114,11 +116,56 @@ void add_activity(InfoText& info, const Node& node, const Stats& stats) {
   }
 }
 
+void add_commands(InfoText& info, CommandStats& stats) {
+  if (info.section("Commandstats", false)) {
+    for (const Command& command : all_commands()) {
+      const auto& [calls, rejected, failed, time] = stats.of(command);
+      if (calls + rejected + failed == 0) continue;
+      std::ostringstream text;
+      text << std::fixed << std::setprecision(2) << "calls=" << calls << ",usec=" << time.count() / 1'000
+           << ",usec_per_call="
+           << static_cast<double>(time.count()) / 1e3 / std::max(static_cast<double>(calls), 1.0)
+           << ",rejected_calls=" << rejected << ",failed_calls=" << failed;
+      info.field("cmdstat_" + std::string{command.name}, text.str());
+    }
+  }
+  if (info.section("Errorstats")) {
+    for (const auto& [code, count] : stats.errors())
+      info.field("errorstat_" + code, "count=" + std::to_string(count));
+  }
+}
+
+/// SLOWLOG GET [count]
+void slowlog_get(Call& call) {
+  if (call.arguments.size() > 3) throw CommandError{wrong_arity(call.command)};
+  constexpr const char* bad_count = "ERR count should be greater than or equal to -1";
+  const std::int64_t wanted = call.arguments.size() == 3 ? checked_integer(call.arguments[2], bad_count) : 10;
+  if (wanted < -1) throw CommandError{bad_count};
+  const std::deque<SlowCommand>& log = call.node.command_stats.slow_commands;
+  const std::size_t count = std::min(static_cast<std::size_t>(wanted), log.size());
+  call.reply.array(count);
+  for (std::size_t i = 0; i < count; ++i) {
+    call.reply.array(6);
+    call.reply.integer(log[i].id);
+    call.reply.integer(log[i].at.count());
+    call.reply.integer(log[i].time.count());
+    call.reply.bulks(log[i].arguments);
+    call.reply.bulk(log[i].address);
+    call.reply.bulk(log[i].client_name);
+  }
+}
+
+void slowlog_reset(Call& call) {
+  call.node.command_stats.slow_commands.clear();
+  call.reply.ok();
+}
+
 void server_info(Call& call) {
   InfoText info{call.arguments.subspan(1)};
   const Stats stats = call.node.cache.stats();
   add_process(info, call.node, stats);
   add_activity(info, call.node, stats);
+  add_commands(info, call.node.command_stats);
   call.reply.text(info.text());
 }
 
@@ -148,6 +195,8 @@ void config_get(Call& call) {
       {"port", std::to_string(settings.port.value_or(0))},
       {"proto-max-bulk-len", std::to_string(settings.max_request_bytes)},
       {"save", ""},
+      {"slowlog-log-slower-than", std::to_string(settings.slowlog_threshold.count() * 1'000)},
+      {"slowlog-max-len", std::to_string(CommandStats::slow_commands_max)},
       {"timeout", "0"},
       {"tls-port", std::to_string(settings.tls_port.value_or(0))},
       {"unixsocket", settings.unix_socket},
@@ -234,6 +283,12 @@ std::span<const Command> info_commands() {
       {"info", -1, server_info},
       {"role", 1, role},
       {"time", 1, server_time, Command::in_scripts},
+      {"slowlog", -2},
+      {"slowlog|get", -2, slowlog_get},
+      {"slowlog|help", 2, list_subcommands},
+      {"slowlog|len", 2,
+       [](Call& call) { call.reply.integer(call.node.command_stats.slow_commands.size()); }},
+      {"slowlog|reset", 2, slowlog_reset},
       {"config", -2},
       {"config|get", -3, config_get},
       {"config|help", 2, list_subcommands},

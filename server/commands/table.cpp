@@ -35,7 +35,7 @@ constexpr auto missing_commands = std::to_array<Missing>({
 
 bool has_subcommands(std::string_view name) {
   return is_word(name, "client") || is_word(name, "config") || is_word(name, "command") ||
-         is_word(name, "memory") || is_word(name, "script") ||
+         is_word(name, "memory") || is_word(name, "slowlog") || is_word(name, "script") ||
          (is_word(name, "sentinel") && find_command(name) != nullptr);
 }
 

@@ -30,6 +30,7 @@ inline constexpr auto redis_names = std::to_array<OtherName>({
     {"unixsocketperm", "unix_socket_mode"},
     {"lua_time_limit", "script_timeout"},
     {"busy_reply_threshold", "script_timeout"},
+    {"slowlog_log_slower_than", "slowlog_threshold"},
     {"loglevel", "log_level"},
     {"dir", "snapshot_dir"},
     {"dbfilename", "snapshot_dir"},

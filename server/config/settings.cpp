@@ -148,6 +148,8 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
      }},
     {{"max_script_bytes", "SIZE", "Memory that a script may use (64MiB)"},
      [](Settings& s, Text t) { s.max_script_bytes = read_limit(t); }},
+    {{"slowlog_threshold", "TIME", "Commands that take this long enter the slow log; 0 logs all (10ms)"},
+     [](Settings& s, Text t) { s.slowlog_threshold = parse_duration(t); }},
     {{"drain_timeout", "TIME", "Time for handing keys to the neighbours after SIGTERM (10s)"},
      [](Settings& s, Text t) { s.drain_timeout = parse_duration(t); }},
     {{"log_level", "LEVEL", "debug, info (the default), warning or error"},

@@ -54,6 +54,7 @@ struct Settings {
   bool allow_scripts = true;
   std::chrono::milliseconds script_timeout{1'000};
   std::size_t max_script_bytes = std::size_t{64} << 20;
+  std::chrono::milliseconds slowlog_threshold{10};
   std::chrono::milliseconds drain_timeout{10'000};
   LogLevel log_level = LogLevel::info;
 };

@@ -61,7 +61,7 @@ class Connection final : private Transport {
 
   /// Closes at once, and drops the waiting requests. The server destroys the connection later, when libuv has released the socket and the
   /// session has finished any running transaction or commit.
-  void close();
+  void close() override;
 
   /// Closes at once, because the client holds too much memory.
   void drop(const std::string& why);

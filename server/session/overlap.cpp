@@ -193,8 +193,9 @@ void Overlap::end(Lanes::iterator entry) {
 
 void Overlap::release() {
   for (; answered_ < steps_.size() && steps_[answered_].is_final; ++answered_) {
-    if (steps_[answered_].reply.starts_with('-')) node_.metrics.command_errors.add();
-    replies_.append(steps_[answered_].reply);
+    const Step& step = steps_[answered_];
+    if (step.reply.starts_with('-')) node_.count_error(step.command, step.reply);
+    replies_.append(step.reply);
   }
   if (--running_ != 0) return;
   lanes_.clear();

@@ -90,10 +90,17 @@ void Session::resume() {
 }
 
 std::size_t Session::serve(std::string_view input, Buffer& out) {
-  const auto until = std::chrono::steady_clock::now() + time_per_call;
+  auto now = std::chrono::steady_clock::now();
+  const auto until = now + time_per_call;
   input_ = input;
   for (has_more_ = false; !has_ended_ && !has_more_;) {
-    if (!late_reply_.empty()) out.append(std::exchange(late_reply_, {}).view());
+    if (!late_reply_.empty()) {
+      const Command* const command = std::exchange(late_command_, nullptr);
+      if (command != nullptr && late_reply_.view().starts_with('-'))
+        node_.count_error(command, late_reply_.view());
+      out.append(std::exchange(late_reply_, {}).view());
+    }
+    if (!awaits_answer()) stopwatch_.on_answered(now);
     replies_.mark(out);
     const bool is_queued = is_executing_transaction();
     is_mid_array_ = is_queued || (is_mid_array_ && is_waiting());
@@ -103,8 +110,17 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
       out.append(std::exchange(invalidations_, {}).view());
     const bool owned_keys = owns_keys();
     const bool may_serve = !is_waiting() && (!is_stopped_ || is_queued || decision_.is_proposed());
-    const std::size_t size = !may_serve ? 0 : serve_next(is_queued ? executing_.view() : input_, out);
+    const std::string_view requests = is_queued ? executing_.view() : input_;
+    if (!may_serve || requests.empty()) break;
+    stopwatch_.attempt(now);
+    const std::size_t size = serve_next(requests, out);
+    if (size == 0 && !is_waiting()) stopwatch_.cancel();
     if (size == 0) break;
+    now = std::chrono::steady_clock::now();
+    // A batch of reads may answer its leading hits, and wait for the others.
+    const bool reads_on = awaits_answer() && fetches_.is_mid_read();
+    stopwatch_.on_served(now, requests.substr(0, size), !awaits_answer() || reads_on);
+    if (reads_on) stopwatch_.attempt(now);
     is_queued ? executing_.consume(size) : input_.remove_prefix(size);
     client.seen.on_served();
     if (is_queued && executing_.empty()) {
@@ -112,8 +128,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
       client.seen.end();
     }
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
-    has_more_ = out.size() >= output_bytes_per_call ||
-                ((is_queued || !input_.empty()) && std::chrono::steady_clock::now() >= until);
+    has_more_ = out.size() >= output_bytes_per_call || ((is_queued || !input_.empty()) && now >= until);
     if (!owned_keys) continue;
     // Pauses this session briefly, so that the clients that waited for this request's key locks run first.
     is_held_ = true;
@@ -121,6 +136,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
   }
   if (has_more_) replies_.end_lingering();
   replies_.pass(out, overlap_.is_under_way() || decision_.is_under_way());
+  stopwatch_.on_passed(now, replies_.size() != 0);
   const std::size_t consumed = input.size() - std::exchange(input_, {}).size();
   if (consumed != 0) client.active_at = node_.now;
   return consumed;
@@ -222,8 +238,11 @@ bool Session::run(const Command& command, const Request& request, Buffer& out) {
     if (waits_.is_waiting()) throw;  // The late answer would go to the next request, so the connection ends.
     out.truncate(size_before);
     Reply{out, client.protocol}.error(error_text(problem));
-    node_.metrics.command_errors.add();
   }
+  if (const std::string_view reply = out.view().substr(size_before); reply.starts_with('-'))
+    node_.count_error(&command, reply);
+  late_command_ = awaits_answer() || !late_reply_.empty() ? &command : nullptr;
+  stopwatch_.count(command);
   fetches_.drop_strings();
   decision_.end_request();
   return true;
@@ -310,8 +329,9 @@ bool Session::holds_back(std::string_view key, KeyLocks::Access access) {
 }
 
 void Session::reject(const Command* command, const std::string& error, Reply& reply) {
-  node_.metrics.command_errors.add();
-  if (command != nullptr && command->name == "exec") {
+  const bool aborts = command != nullptr && command->name == "exec";
+  node_.count_error(command, aborts ? "EXECABORT" : std::string_view{error}, true);
+  if (aborts) {
     transaction.reset();
     const std::string_view cause = std::string_view{error}.substr(error.starts_with("ERR ") ? 4 : 0);
     return reply.error("EXECABORT Transaction discarded because of: " + std::string{cause});

@@ -19,6 +19,7 @@
 #include "server/session/fetches.hpp"
 #include "server/session/overlap.hpp"
 #include "server/session/replies.hpp"
+#include "server/session/stopwatch.hpp"
 #include "server/session/transport.hpp"
 #include "server/session/waits.hpp"
 
@@ -125,6 +126,7 @@ class Session {
   void execute_transaction();
   void stop_tracking();
   void end() { has_ended_ = true; }
+  void disconnect() { transport_.close(); }
 
   /// Queues an invalidation of `key`, or of all keys, here or in the session that REDIRECT has named.
   void invalidate(std::optional<std::string_view> key);
@@ -149,6 +151,7 @@ class Session {
   [[nodiscard]] bool can_read_strings() const {
     return fetches_.can_read_strings() && !client.seen.is_active();
   }
+  [[nodiscard]] bool awaits_answer() const { return waits_.is_waiting() || has_job_; }
   [[nodiscard]] bool sets_aside_expired(const DraftsByKey& drafts);
   [[nodiscard]] bool may_release_lock(const Command& command, const Request& request) const;
   [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
@@ -168,6 +171,9 @@ class Session {
   Fetches fetches_;
   Decision decision_;
   Replies replies_;
+  Stopwatch stopwatch_{node_, transport_, client};
+  const Command* late_command_ =
+      nullptr;              // The command for which a job or `reply_later` writes `late_reply_`.
   std::string_view input_;  // During `serve`, the client's bytes that are not consumed yet.
   bool has_job_ = false;
   bool is_mid_array_ = false;  // The reply of EXEC still lacks elements.

@@ -15,6 +15,15 @@ constexpr std::size_t batch_writes_max = 16'384;
 /// A batch of reads ends early at this much output. Its remaining values wait for the next call.
 constexpr std::size_t batch_output_bytes_max = std::size_t{1} << 20;
 
+/// The commands that batches serve without looking each one up.
+struct Batched {
+  const Command &get = *find_command("get"), &set = *find_command("set");
+};
+const Batched& batched() {
+  static const Batched commands;
+  return commands;
+}
+
 /// Finds the last entry of a key in a growing batch. It builds an index only if that entry is not the newest.
 class LastSets {
  public:
@@ -67,10 +76,12 @@ std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
     } else {
       const std::optional<FetchedEntry> other = node_.cache.peek(space.keys[served - 1]);
       other && other->is_hash ? reply.error(wrong_type) : reply.null();
+      if (other && other->is_hash) node_.count_error(&batched().get, wrong_type);
     }
     hits += value.has_value();
   } while (served < values->size() && out.size() < output_bytes_max);
   fetches_.drop_strings(served);
+  stopwatch_.count(batched().get, served);
   node_.metrics.commands.add(served);
   node_.metrics.hits.add(hits);
   node_.metrics.misses.add(served - hits);
@@ -91,6 +102,7 @@ std::size_t Session::serve_leading_hits(Buffer& out) {
     reply.bulk(entry->value.view());
   }
   fetches_.skip_strings(served);
+  if (served != 0) stopwatch_.count(batched().get, served);
   node_.metrics.commands.add(served);
   node_.metrics.hits.add(served);
   return served == 0 ? 0 : space.request_ends[served - 1];
@@ -114,6 +126,7 @@ std::size_t Session::serve_rewrites(std::string_view input) {
     if (!overlap_.add(*command, arguments, key)) break;
     end += request.size;
     client.last_command = command->name;
+    stopwatch_.count(*command);
     node_.metrics.commands.add();
   } while (!is_executing_transaction() && peek(input.substr(end)));
   if (end == 0) return 0;
@@ -142,16 +155,18 @@ std::size_t Session::serve_writes(std::string_view input, Buffer& out) {
     if (const auto lifetime =
             entries.size() < batch_writes_max ? as_plain_set(request, entries) : std::nullopt) {
       lifetimes.resize(entries.size(), *lifetime);
-      client.last_command = is_word(request.arguments[0], "mset") ? "mset" : "set";
       reply.ok();
     } else {
       const std::optional<Lifetime> expiry = entries.empty() ? std::nullopt : as_plain_expire(request);
       const std::optional<std::size_t> set = expiry ? last_sets.find(request.arguments[1]) : std::nullopt;
       if (!set) break;
       lifetimes[*set] = *expiry;
-      client.last_command = "expire";
       reply.integer(1);
     }
+    const Command& command =
+        request.arguments[0].size() == 3 ? batched().set : *find_command(request.arguments[0]);
+    client.last_command = command.name;
+    stopwatch_.count(command);
     end += request.size;
     node_.metrics.commands.add();
   } while (peek(input.substr(end)));

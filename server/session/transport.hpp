@@ -22,6 +22,8 @@ class Transport {
   virtual void wake() = 0;
   /// Asks for calls of `Session::end_lingering` and `Session::serve` within a few milliseconds.
   virtual void wake_soon() = 0;
+  /// Closes the connection at once. A running transaction or commit still finishes.
+  virtual void close() = 0;
 
  protected:
   ~Transport() = default;
