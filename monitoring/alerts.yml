@@ -141,3 +141,39 @@ groups:
         annotations:
           summary: "Callers on {{ $labels.instance }} hold values worth {{ $value | humanizePercentage }} of the capacity"
           description: The program keeps Value objects for too long. Copy the bytes that it needs later.
+
+      - alert: GeolruConfirmationsSkipped
+        expr: increase(geolru_confirmations_skipped_total[2m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Confirmed writes of {{ $labels.instance }} keep leaving out a neighbour or a follower"
+          description: That node may serve old values, such as ended sessions. Check whether it is frozen or short of CPU.
+
+      - alert: GeolruAtomicCallsUnanswered
+        expr: increase(geolru_atomic_calls_unanswered_total[2m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Atomic calls of {{ $labels.instance }} keep getting no answer"
+          description: Locks and counters fail, or are decided alone. Check the members of the region and their links.
+
+      - alert: GeolruServerRefusesClients
+        expr: increase(geolru_server_connections_rejected_total[2m]) > 0 or increase(geolru_server_clients_over_limit_total[2m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} keeps turning clients away or dropping them"
+          description: It has reached max_clients or a limit of its buffers. CLIENT LIST and the log name the clients.
+
+      - alert: GeolruServerLoading
+        expr: geolru_server_loading == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has held all commands on keys for 2 minutes"
+          description: The server is still joining its cluster. GEOLRU.HEALTH and the log give the cause.

@@ -13,6 +13,12 @@ tests:
       - {series: 'geolru_loads_failed_total{instance="a"}', values: 0+1x3 53+50x19}
       - {series: 'geolru_verify_mismatches_total{instance="a"}', values: 0x9 1x13}
       - {series: 'geolru_verify_mismatches_total{instance="b"}', values: 3x23}
+      - {series: 'geolru_confirmations_skipped_total{instance="a"}', values: 0+1x23}
+      - {series: 'geolru_atomic_calls_unanswered_total{instance="a"}', values: 0+1x23}
+      - {series: 'geolru_atomic_calls_unanswered_total{instance="b"}', values: 0x16 9x6}
+      - {series: 'geolru_server_connections_rejected_total{instance="a"}', values: 0+1x23}
+      - {series: 'geolru_server_clients_over_limit_total{instance="b"}', values: 0+1x23}
+      - {series: 'geolru_server_loading{instance="a"}', values: 1 0 0 1x20}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 3m
@@ -26,6 +32,10 @@ tests:
           - {labels: '{alertname="GeolruSourceBehind"}', value: 1}
           - {labels: '{alertname="GeolruLoadsFailing"}', value: 1}
           - {labels: '{alertname="GeolruEntriesDifferFromSource"}', value: 1}
+          - {labels: '{alertname="GeolruConfirmationsSkipped"}', value: 1}
+          - {labels: '{alertname="GeolruAtomicCallsUnanswered"}', value: 1}
+          - {labels: '{alertname="GeolruServerRefusesClients"}', value: 2}
+          - {labels: '{alertname="GeolruServerLoading"}', value: 1}
     alert_rule_test:
       - alertname: GeolruRegionStale
         eval_time: 20m
