@@ -19,4 +19,10 @@ inline constexpr std::uint64_t mix_step = 0x9e3779b97f4a7c15;
 /// The number that SplitMix64 draws from this state: a bijection, too.
 [[nodiscard]] constexpr std::uint64_t mix(std::uint64_t state) { return spread(state + mix_step); }
 
+/// 2^32 divided by the square of the golden ratio. Its multiples spread evenly over 32 bits, and so do those
+/// of calls that repeat with a period. So "the multiple is below a limit" chooses a fair sample of the calls.
+inline constexpr std::uint32_t golden_step = 0x61c88647;
+inline constexpr std::uint64_t golden_step_inverse = 0x336f952eebb34377;
+static_assert(golden_step * golden_step_inverse == 1);
+
 }  // namespace geolru::crdt

@@ -93,7 +93,7 @@ std::uint64_t EpochDomain::hits() const noexcept {
   std::uint64_t sum = 0;
   for_each_participant(
       *this, [&](const Participant& each) { sum += each.slot.hits.load(std::memory_order_relaxed); });
-  return sum;
+  return sum * golden_step_inverse;
 }
 
 }  // namespace geolru::crdt

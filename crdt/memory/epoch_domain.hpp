@@ -14,6 +14,7 @@
 #include "crdt/memory/retired.hpp"
 #include "crdt/memory/shared_readers.hpp"
 #include "crdt/memory/thread_number.hpp"
+#include "crdt/mix.hpp"
 
 namespace geolru::crdt {
 
@@ -21,7 +22,7 @@ class EpochDomain {
  private:
   struct alignas(64) EpochSlot {
     std::atomic<std::uint64_t> epoch{idle};  // in which its thread began to read
-    std::atomic<std::uint64_t> hits{0};
+    std::atomic<std::uint64_t> hits{0};      // Times `golden_step`, modulo 2^64.
   };
   /// One thread: its epoch and its retired objects.
   struct Participant {
@@ -51,8 +52,7 @@ class EpochDomain {
   /// A guard must be destroyed on the thread that made it.
   class Guard {
    public:
-    [[gnu::always_inline]] explicit Guard(EpochDomain& domain) noexcept
-        : domain_{domain}, slot_{domain.own_participant().slot} {
+    explicit Guard(EpochDomain& domain) noexcept : domain_{domain}, slot_{domain.own_participant().slot} {
       if (slot_.epoch.load(std::memory_order_relaxed) != idle) [[unlikely]] {
         entry_ = domain.enter_slowly(slot_);
         return;
@@ -75,13 +75,14 @@ class EpochDomain {
     Guard(const Guard&) = delete;
     Guard& operator=(const Guard&) = delete;
 
-    /// Counts a hit of this thread, and returns its serial number.
-    std::uint64_t count_hit() const noexcept {  // NOLINT(modernize-use-nodiscard): the count is the point.
+    /// Counts a hit of this thread. Returns a number for choosing a sample of the hits; see `golden_step`.
+    std::uint32_t count_hit() const noexcept {  // NOLINT(modernize-use-nodiscard): the count is the point.
       if (entry_ != Entered::own_slot) [[unlikely]]
-        return slot_.hits.fetch_add(1, std::memory_order_relaxed) + 1;
-      const std::uint64_t hits = slot_.hits.load(std::memory_order_relaxed) + 1;
+        return static_cast<std::uint32_t>(slot_.hits.fetch_add(golden_step, std::memory_order_relaxed) +
+                                          golden_step);
+      const std::uint64_t hits = slot_.hits.load(std::memory_order_relaxed) + golden_step;
       slot_.hits.store(hits, std::memory_order_relaxed);
-      return hits;
+      return static_cast<std::uint32_t>(hits);
     }
 
    private:

@@ -30,7 +30,12 @@ void CallSamples::set_rate(Type type) noexcept {
 
 bool CallSamples::wants(Type type) const noexcept {
   thread_local std::array<std::uint32_t, types> serials{};
-  return wants(type, ++serials[type]);
+  return wants(type, serials[type] += golden_step);
+}
+
+[[gnu::flatten, gnu::noinline]] void CallSamples::note_hit(const Block& entry, std::uint32_t draw) noexcept {
+  static_assert(hit_draw_end == std::uint64_t{1} << (32 - first_shifts[hit]));
+  if (wants(hit, draw)) add(hit, entry.key());
 }
 
 void CallSamples::add(Type type, KeyHash hash, std::uint64_t kind) noexcept {
@@ -38,7 +43,7 @@ void CallSamples::add(Type type, KeyHash hash, std::uint64_t kind) noexcept {
   append(type, {reinterpret_cast<const char*>(words.data()), sizeof words}, true);
 }
 
-[[gnu::noinline]] void CallSamples::append(Type type, std::string_view bytes, bool is_hashed) noexcept {
+void CallSamples::append(Type type, std::string_view bytes, bool is_hashed) noexcept {
   if (is_locked_.exchange(true, std::memory_order_acquire)) return;
   // Not operator new, whose handler may block or throw inside a read.
   if (!buffer_) buffer_.reset(static_cast<char*>(std::malloc(buffer_bytes)));

@@ -14,6 +14,8 @@
 #include <optional>
 #include <string_view>
 
+#include "crdt/memory/block.hpp"
+#include "crdt/mix.hpp"
 #include "crdt/register.hpp"
 
 namespace geolru::crdt {
@@ -35,15 +37,18 @@ class CallSamples {
     if (reader_) reader_(now);
   }
 
-  /// Returns whether the call with this serial number is in the sample. Multiples of the golden ratio choose
-  /// evenly, even among calls that repeat with a period.
-  [[nodiscard]] bool wants(Type type, std::uint64_t serial) const noexcept {
-    return static_cast<std::uint32_t>(serial) * 0x9e3779b9U < limits_[type].load(std::memory_order_relaxed);
+  /// No hit is sampled whose draw is this large. A constant spares most hits the reading of the current
+  /// limit.
+  static constexpr std::uint32_t hit_draw_end = std::uint32_t{1} << 28;
+  /// Returns whether a call is in the sample. `draw` is its serial number times `golden_step`.
+  [[nodiscard]] bool wants(Type type, std::uint32_t draw) const noexcept {
+    return draw < limits_[type].load(std::memory_order_relaxed);
   }
   /// The same, by a count of this thread's own.
   [[nodiscard]] bool wants(Type type) const noexcept;
   void add(Type type, std::string_view key) noexcept { append(type, key, false); }
   void add(Type type, KeyHash hash, std::uint64_t kind) noexcept;
+  void note_hit(const Block& entry, std::uint32_t draw) noexcept;
   void note_write(std::string_view key) noexcept {
     if (wants(write)) add(write, key);
   }

@@ -35,11 +35,12 @@ inline StoreCore::Lookup StoreCore::prepare(const EpochDomain::Guard&, std::stri
   const WallMs now = clock_.now(wall);
   const Block* block = wanted.shard->look_up(wanted.probe, wanted.cleared_at, wanted.place, key, now);
   if (block != nullptr) [[likely]] {
-    if (samples_.wants(CallSamples::hit, reading.count_hit())) [[unlikely]]
-      samples_.add(CallSamples::hit, key);
-  } else if (samples_.wants(CallSamples::miss,
-                            wanted.shard->misses.fetch_add(1, std::memory_order_relaxed) + 1)) {
-    samples_.add(CallSamples::miss, key);
+    if (const std::uint32_t draw = reading.count_hit(); draw < CallSamples::hit_draw_end) [[unlikely]]
+      samples_.note_hit(*block, draw);
+  } else {
+    const std::uint64_t misses = wanted.shard->misses.fetch_add(1, std::memory_order_relaxed) + 1;
+    if (samples_.wants(CallSamples::miss, static_cast<std::uint32_t>(misses) * golden_step))
+      samples_.add(CallSamples::miss, key);
   }
   return block;
 }
