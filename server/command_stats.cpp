@@ -18,9 +18,12 @@ void CommandStats::count_error(const Command* command, std::string_view text, bo
   if (text.starts_with('-')) text.remove_prefix(1);
   // A script can answer with any text, which must neither break the format of INFO nor fill the memory.
   std::string_view code = text.substr(0, text.find_first_of(" \r"));
-  const bool is_code = !code.empty() && code.size() <= code_bytes_max &&
-                       std::ranges::all_of(code, [](char c) { return (c >= 'A' && c <= 'Z') || c == '_'; });
-  if (!is_code || (errors_.size() >= codes_max && !errors_.contains(code))) code = "ERR";
+  const bool is_code =
+      !code.empty() && code.size() <= code_bytes_max && std::ranges::all_of(code, [](char c) {
+        return (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
+      });
+  const bool is_scripted = command != nullptr && command->has(Command::runs_script);
+  if (!is_code || (is_scripted && errors_.size() >= codes_max && !errors_.contains(code))) code = "ERR";
   ++errors_[std::string{code}];
 }
 

@@ -19,6 +19,9 @@ std::string client_flags(const Session& session) {
   return flags.empty() ? "N" : flags;
 }
 
+/// A session outlives its connection until its work is done.
+bool is_connected(const Session& session) { return session.transport().info().descriptor >= 0; }
+
 /// Returns a line of CLIENT LIST. It has the fields that clients parse, also where they are always zero.
 std::string describe_client(const Node& node, const Session& session) {
   const Client& client = session.client;
@@ -52,7 +55,8 @@ void client_list(Call& call) {
       ids.push_back(static_cast<ClientId>(checked_integer(word, "ERR Invalid client ID")));
     std::ranges::sort(ids);
     for (const auto& [id, session] : call.node.sessions)
-      if (std::ranges::binary_search(ids, id)) lines += describe_client(call.node, *session);
+      if (std::ranges::binary_search(ids, id) && is_connected(*session))
+        lines += describe_client(call.node, *session);
     return call.reply.text(lines);
   }
   if (words.size() != 2 && !(words.size() == 4 && is_word(words[2], "type")))
@@ -60,7 +64,7 @@ void client_list(Call& call) {
   const std::string kind = words.size() == 4 ? to_lower(words[3]) : "";
   if (words.size() == 2 || kind == "normal" || kind == "pubsub") {
     for (const auto& [id, session] : call.node.sessions)
-      if (kind.empty() || session->client.is_subscribed() == (kind == "pubsub"))
+      if (is_connected(*session) && (kind.empty() || session->client.is_subscribed() == (kind == "pubsub")))
         lines += describe_client(call.node, *session);
   } else if (kind != "master" && kind != "replica" && kind != "slave") {
     throw CommandError{"ERR Unknown client type '" + excerpt(words[3]) + "'"};
@@ -93,7 +97,7 @@ void client_kill(Call& call) {
   std::size_t killed = 0;
   for (const auto& [each, session] : call.node.sessions) {
     if ((id != 0 && each != static_cast<ClientId>(id)) || (skips_caller && each == call.client.id) ||
-        (address != nullptr && session->transport().info().peer != *address))
+        (address != nullptr && session->transport().info().peer != *address) || !is_connected(*session))
       continue;
     ++killed;
     // The caller's own connection closes only once this reply is on its way.

@@ -103,6 +103,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     if (!awaits_answer()) stopwatch_.on_answered(now);
     replies_.mark(out);
     const bool is_queued = is_executing_transaction();
+    if (!is_queued) stopwatch_.end_transaction(now);
     is_mid_array_ = is_queued || (is_mid_array_ && is_waiting());
     // An invalidation must not overtake a value that was read before it, or the client would cache that
     // value.
@@ -134,6 +135,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     is_held_ = true;
     node_.mailbox.post([&node = node_, id = client.id] { node.resume(id); });
   }
+  if (!is_executing_transaction()) stopwatch_.end_transaction(now);
   if (has_more_) replies_.end_lingering();
   replies_.pass(out, overlap_.is_under_way() || decision_.is_under_way());
   stopwatch_.on_passed(now, replies_.size() != 0);
@@ -385,6 +387,7 @@ void Session::start_job(Job job) {
 
 void Session::execute_transaction() {
   executing_ = std::move(transaction->requests);
+  stopwatch_.begin_transaction();
   if (transaction->repeats_key)
     client.seen.begin(2 * node_.settings.cache.max_drift, node_.settings.max_buffer_bytes);
   transaction.reset();

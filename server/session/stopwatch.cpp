@@ -77,17 +77,21 @@ void Stopwatch::record(Lap& lap, std::string_view input) {
     counts.calls += count;
     counts.time += each * static_cast<std::int64_t>(count);
   }
-  if (each >= node_.settings.slowlog_threshold) {
-    if (lap.arguments.empty()) lap.arguments = first_arguments(input.empty() ? lap.request : input);
-    node_.command_stats.add_slow({.at = std::chrono::floor<std::chrono::seconds>(unix_time()),
-                                  .time = std::chrono::floor<std::chrono::microseconds>(each),
-                                  .arguments = std::move(lap.arguments),
-                                  .address = transport_.info().peer,
-                                  .client_name = client_.name});
-  }
+  log_if_slow(each, input.empty() ? lap.request : input, std::exchange(lap.arguments, {}));
   lap.commands.clear();
   if (lap.commands.capacity() > 16) lap.commands.shrink_to_fit();
-  lap.arguments = std::vector<std::string>{};
+}
+
+/// Without `arguments`, logs those of the first request of `input`.
+void Stopwatch::log_if_slow(std::chrono::nanoseconds time, std::string_view input,
+                            std::vector<std::string> arguments) {
+  if (time < node_.settings.slowlog_threshold) return;
+  node_.command_stats.add_slow(
+      {.at = std::chrono::floor<std::chrono::seconds>(unix_time()),
+       .time = std::chrono::floor<std::chrono::microseconds>(time),
+       .arguments = arguments.empty() ? first_arguments(input) : std::move(arguments),
+       .address = transport_.info().peer,
+       .client_name = client_.name});
 }
 
 }  // namespace geolru::server

@@ -42,6 +42,13 @@ class Stopwatch {
   }
   /// Called after the session has passed its replies on. `are_held`: some wait for a confirmation.
   void on_passed(Time now, bool are_held);
+  /// Called when EXEC starts its commands. Each is a lap, and the slow log also gets their sum.
+  void begin_transaction() { transaction_began_ = began_; }
+  /// Called while no transaction is being executed.
+  void end_transaction(Time now) {
+    if (transaction_began_ && !is_running_)
+      log_if_slow(now - *std::exchange(transaction_began_, std::nullopt), "EXEC\r\n", {});
+  }
 
  private:
   struct Lap {
@@ -55,13 +62,14 @@ class Stopwatch {
   void keep_request(std::string_view input);
   void stop(Time now, std::string_view input);
   void record(Lap& lap, std::string_view input);
+  void log_if_slow(std::chrono::nanoseconds time, std::string_view input, std::vector<std::string> arguments);
 
   Node& node_;
   const Transport& transport_;
   const Client& client_;
   Lap lap_, unconfirmed_;
   Time began_{};
-  std::optional<Time> held_since_;
+  std::optional<Time> held_since_, transaction_began_;
   bool is_running_ = false;
 };
 

@@ -73,6 +73,20 @@ def test_the_slow_log_names_the_script_and_its_client(world):
     assert abs(entry[1] - time.time()) < 600 and entry[2] >= 1000
 
 
+def test_a_slow_transaction_of_fast_commands_is_logged(world):
+    client = world.start("--slowlog-threshold", "5ms").connect()
+    client.pipeline([["MULTI"], *[["EVAL", "for i = 1, 1e4 do end", 0]] * 1000, ["EXEC"]])
+    assert [b"EXEC"] in [entry[3] for entry in client("SLOWLOG", "GET")]
+
+
+def test_scripts_cannot_crowd_out_the_codes_of_the_server(world):
+    client = world.start().connect()
+    client.pipeline([["EVAL", f"return {{err = 'E{i} text'}}", 0] for i in range(200)])
+    client.pipeline([["HSET", "h", "f", 1], ["GET", "h"]])
+    codes = section(client, "errorstats")
+    assert len(codes) == 130 and "errorstat_WRONGTYPE" in codes
+
+
 def test_the_slow_log_is_bounded_short_and_free_of_passwords(world):
     client = world.start("--slowlog-threshold", "0", "--password", "hunter2").connect()
     client.pipeline([["AUTH", "hunter3"], ["HELLO", 2, "AUTH", "default", "hunter2"], ["AUTH", "default", "hunter2"],
@@ -106,7 +120,8 @@ def test_client_kill_ends_exactly_the_named_connections(world):
     server = world.start()
     operator, by_id, by_address, waiting, bystander = (server.connect() for _ in range(5))
     assert operator("CLIENT", "KILL", "ID", by_id("CLIENT", "ID"), "ADDR", address_of(bystander)) == 0
-    assert operator("CLIENT", "KILL", "ID", by_id("CLIENT", "ID")) == 1
+    number = by_id("CLIENT", "ID")
+    assert operator.pipeline([["CLIENT", "KILL", "ID", number]] * 2 + [["CLIENT", "LIST", "ID", number]]) == [1, 0, b""]
     assert operator("CLIENT", "KILL", address_of(by_address)) == "OK"
     address = address_of(waiting)
     waiting.send(encode("WAIT", 1, 0))
