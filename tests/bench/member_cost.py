@@ -3,9 +3,9 @@
 
     ninja -C build-bench bench && tests/bench/member_cost.py build-bench
 
-Eight followers, or eight clients, make one call at a time. For Valkey, a load is a GET that misses and a SET. Both
-sides take turns, and each cell is the median of the rounds. Reads, writes and wake-ups are those of all members.
-The full region has evicted most of its keys and forgotten their stubs.
+Eight followers, or eight clients, make one call at a time. For Valkey, a load is a GET that misses and a SET.
+Both sides take turns, and each cell is the median of the rounds. Reads, writes and wake-ups are those of all
+members. The full region has evicted most of its keys and forgotten their stubs.
 """
 import argparse
 import contextlib
@@ -52,7 +52,8 @@ def cost_of(work: Callable[[], None], servers: list[Subject], calls: int) -> Cos
 
 def set_all(server: Subject, keys: list[str]) -> None:
     for first in range(0, len(keys), 20_000):
-        server.cli("--pipe", data="".join(f"SET {key} {VALUE}\r\n" for key in keys[first:first + 20_000]).encode())
+        requests = "".join(f"SET {key} {VALUE}\r\n" for key in keys[first:first + 20_000])
+        server.cli("--pipe", data=requests.encode())
 
 
 class Regions(contextlib.ExitStack):
@@ -72,13 +73,14 @@ class Regions(contextlib.ExitStack):
         self.seeds = ",".join(links)
         for link in links:
             self.members.append(self.enter_context(running(
-                str(self.build / "server/geolru-server"), folder, "--capacity", "16MiB" if is_full else "512MiB",
-                "--copies", "2", "--log-level", "error", "--listen", link, "--seed", links[0])))
+                str(self.build / "server/geolru-server"), folder, "--copies", "2",
+                "--capacity", "16MiB" if is_full else "512MiB",
+                "--log-level", "error", "--listen", link, "--seed", links[0])))
             role = ["--replicaof", "127.0.0.1", str(self.peers[0].port)] if self.peers else []
             self.peers.append(self.enter_context(running(
                 program, folder, "--save", "", "--repl-diskless-sync-delay", "0", *role)))
         eventually(lambda: all("warm\n1" in each.cli("GEOLRU.HEALTH") for each in self.members), "the region")
-        eventually(lambda: self.peers[0].cli("INFO", "replication").count("state=online") == 2, "the replicas")
+        eventually(lambda: self.peers[0].cli("INFO", "replication").count("state=online") == 2, "replicas")
         if is_full:
             set_all(self.members[0], [f"old:{i}" for i in range(600_000)])
             time.sleep(12)  # Younger stubs are kept.
@@ -101,20 +103,22 @@ class Regions(contextlib.ExitStack):
     def theirs(self, call: str) -> Cost:
         if call == "read":
             set_all(self.peers[0], [f"held:{i:012}" for i in range(self.calls)])
-        commands = {"miss": [MISS], "read": [["-r", str(self.calls), "GET", "held:__rand_int__"]], "set": [STORE],
-                    "load": [MISS, STORE], "increment": [["-r", "1000", "INCR", "counter:__rand_int__"]]}
+        commands = {"miss": [MISS], "read": [["-r", str(self.calls), "GET", "held:__rand_int__"]],
+                    "set": [STORE], "load": [MISS, STORE],
+                    "increment": [["-r", "1000", "INCR", "counter:__rand_int__"]]}
 
         def work() -> None:
             for command in commands[call]:
-                subprocess.run(["redis-benchmark", "-h", "127.0.0.1", "-p", str(self.peers[0].port), "-q", "-c",
-                                str(CLIENTS), "-n", str(CLIENTS * self.calls), *command],
+                subprocess.run(["redis-benchmark", "-h", "127.0.0.1", "-p", str(self.peers[0].port), "-q",
+                                "-c", str(CLIENTS), "-n", str(CLIENTS * self.calls), *command],
                                check=True, stdout=subprocess.DEVNULL)
 
         return cost_of(work, self.peers, CLIENTS * self.calls)
 
 
 def print_row(name: str, turns: list[tuple[Cost, Cost]]) -> None:
-    ours, theirs = (Cost(*map(statistics.median, zip(*map(dataclasses.astuple, side)))) for side in zip(*turns))
+    ours, theirs = (Cost(*map(statistics.median, zip(*map(dataclasses.astuple, side))))
+                    for side in zip(*turns))
     ratio = statistics.median(one.cpu_us / other.cpu_us for one, other in turns)
     print(f"| {name} | {ours.cpu_us:.0f} | {theirs.cpu_us:.0f} | {ratio:.2f} | {ours.reads_and_writes:.1f} | "
           f"{ours.wake_ups:.2f} | {1e6 / ours.wall_us:,.0f} |", flush=True)
@@ -136,8 +140,8 @@ def main() -> None:
         with Regions(arguments.build.resolve(), arguments.calls) as regions:
             regions.start(arguments.peer, region == "full")
             for call in arguments.only:
-                print_row(f"{call}, {region}",
-                          [(regions.ours(call, turn), regions.theirs(call)) for turn in range(arguments.rounds)])
+                turns = [(regions.ours(call, turn), regions.theirs(call)) for turn in range(arguments.rounds)]
+                print_row(f"{call}, {region}", turns)
 
 
 if __name__ == "__main__":

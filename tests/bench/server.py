@@ -143,8 +143,10 @@ def waited_time(clients: int, pipeline: int, keys: int, peer: Subject) -> Callab
             began = time.monotonic()
             for number in range(clients):
                 client = stack.enter_context(socket.create_connection(("127.0.0.1", subject.port)))
-                lines = [b"*2\r\n$4\r\nINCR\r\n$9\r\nw:%03d:%03d\r\n" % (number, i) for i in range(pipeline)] + wait
-                selector.register(client, selectors.EVENT_READ, [client, b"".join(lines), pipelines * len(lines)])
+                lines = [b"*2\r\n$4\r\nINCR\r\n$9\r\nw:%03d:%03d\r\n" % (number, i)
+                         for i in range(pipeline)] + wait
+                selector.register(client, selectors.EVENT_READ,
+                                  [client, b"".join(lines), pipelines * len(lines)])
                 client.sendall(b"".join(lines))
             while selector.get_map():
                 for key, _ in selector.select():

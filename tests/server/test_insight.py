@@ -1,4 +1,4 @@
-"""What an operator asks a server: its usage, its slow log, the statistics of commands, and to drop a client."""
+"""What an operator asks a server: its usage, its slow log, statistics of commands, and to drop a client."""
 import pathlib
 import re
 import time
@@ -51,16 +51,19 @@ def test_the_monitoring_files_use_only_metrics_that_a_server_has(world, name):
 
 def test_every_path_of_a_command_counts_it_once(world):
     client = world.start().connect()
-    client.pipeline([["SET", "a", 1], ["SETEX", "b", 9, "x"], ["EXPIRE", "a", 9], ["MSET", "c", 1], ["GET", "a"],
-                     ["GET", "b"], ["INCR", "a"], ["INCR", "b"], ["HSET", "h", "f", 1], ["GET", "h"], ["GET"],
-                     ["NOSUCH"], ["MULTI"], ["STRLEN", "a"], ["EXEC"], ["KEYS", "*"], ["CLIENT", "ID"],
-                     ["EVAL", "return {err = 'OWN code'}", 0], ["EVAL", "return {err = 'a:b\\r\\nc'}", 0]])
+    client.pipeline([["SET", "a", 1], ["SETEX", "b", 9, "x"], ["EXPIRE", "a", 9], ["MSET", "c", 1],
+                     ["GET", "a"], ["GET", "b"], ["INCR", "a"], ["INCR", "b"], ["HSET", "h", "f", 1],
+                     ["GET", "h"], ["GET"], ["NOSUCH"], ["MULTI"], ["STRLEN", "a"], ["EXEC"], ["KEYS", "*"],
+                     ["CLIENT", "ID"], ["EVAL", "return {err = 'OWN code'}", 0],
+                     ["EVAL", "return {err = 'a:b\\r\\nc'}", 0]])
     counts = {name[8:]: [int(each[field]) for field in ("calls", "rejected_calls", "failed_calls")]
               for name, each in section(client, "commandstats").items()}
     once = "set setex expire mset hset multi strlen exec keys client|id".split()
-    assert counts == {"get": [3, 1, 1], "incr": [2, 0, 1], "eval": [2, 0, 2], **dict.fromkeys(once, [1, 0, 0])}
+    assert counts == {"get": [3, 1, 1], "incr": [2, 0, 1], "eval": [2, 0, 2],
+                      **dict.fromkeys(once, [1, 0, 0])}
     assert section(client, "errorstats") == {
-        "errorstat_ERR": {"count": "4"}, "errorstat_OWN": {"count": "1"}, "errorstat_WRONGTYPE": {"count": "1"}}
+        "errorstat_ERR": {"count": "4"}, "errorstat_OWN": {"count": "1"},
+        "errorstat_WRONGTYPE": {"count": "1"}}
     assert b"cmdstat_" not in client("INFO") and b"cmdstat_" in client("INFO", "all")
 
 
@@ -89,8 +92,8 @@ def test_scripts_cannot_crowd_out_the_codes_of_the_server(world):
 
 def test_the_slow_log_is_bounded_short_and_free_of_passwords(world):
     client = world.start("--slowlog-threshold", "0", "--password", "hunter2").connect()
-    client.pipeline([["AUTH", "hunter3"], ["HELLO", 2, "AUTH", "default", "hunter2"], ["AUTH", "default", "hunter2"],
-                     ["CONFIG", "SET", "requirepass", "hunter2"]])
+    client.pipeline([["AUTH", "hunter3"], ["HELLO", 2, "AUTH", "default", "hunter2"],
+                     ["AUTH", "default", "hunter2"], ["CONFIG", "SET", "requirepass", "hunter2"]])
     client("SET", "k", "v" * 1000)
     client("DEL", *range(40))
     log = [entry[3] for entry in client("SLOWLOG", "GET", -1)]
@@ -103,7 +106,8 @@ def test_the_slow_log_is_bounded_short_and_free_of_passwords(world):
     assert client("SLOWLOG", "RESET") == "OK" and client("SLOWLOG", "LEN") == 1
 
 
-@pytest.mark.parametrize("words", [["SET", "k", "1"], ["INCR", "k"], ["EVAL", "return redis.call('incr', 'k')", 0]])
+@pytest.mark.parametrize("words", [["SET", "k", "1"], ["INCR", "k"],
+                                   ["EVAL", "return redis.call('incr', 'k')", 0]])
 def test_a_time_includes_the_wait_for_a_frozen_neighbour(world, words):
     first, second = world.start_region(2, "--fetch-timeout", "1m", "--slowlog-threshold", "200ms")
     client = first.connect()
@@ -121,7 +125,8 @@ def test_client_kill_ends_exactly_the_named_connections(world):
     operator, by_id, by_address, waiting, bystander = (server.connect() for _ in range(5))
     assert operator("CLIENT", "KILL", "ID", by_id("CLIENT", "ID"), "ADDR", address_of(bystander)) == 0
     number = by_id("CLIENT", "ID")
-    assert operator.pipeline([["CLIENT", "KILL", "ID", number]] * 2 + [["CLIENT", "LIST", "ID", number]]) == [1, 0, b""]
+    kill = ["CLIENT", "KILL", "ID", number]
+    assert operator.pipeline([kill, kill, ["CLIENT", "LIST", "ID", number]]) == [1, 0, b""]
     assert operator("CLIENT", "KILL", address_of(by_address)) == "OK"
     address = address_of(waiting)
     waiting.send(encode("WAIT", 1, 0))

@@ -53,7 +53,8 @@ def test_a_miss_asks_the_neighbours_only_for_unconfirmed_writes(world, confirms)
 
     def asks():
         before = server.metric("fetches_total")
-        assert [client("GET", "absent"), client("MGET", "a", "b"), client("EXISTS", "c")] == [None, [None] * 2, 0]
+        replies = [client("GET", "absent"), client("MGET", "a", "b"), client("EXISTS", "c")]
+        assert replies == [None, [None] * 2, 0]
         return server.metric("fetches_total") != before
 
     if confirms:
