@@ -4,6 +4,8 @@
 #include <cstring>
 #include <utility>
 
+#include "crdt/memory/address_range.hpp"
+
 namespace geolru::crdt {
 namespace {
 
@@ -14,6 +16,10 @@ constexpr std::uint32_t samples_per_step = 8'192, shift_max = 24;
 constexpr Ms halving_interval{10'000};
 /// Only a burst touches more than the first pages.
 constexpr std::size_t buffer_bytes = std::size_t{1} << 20, sampled_key_bytes_max = 1'024;
+
+/// A buffer has pages of its own. Freeing such a block of malloc would make glibc keep all later ones.
+char* map_buffer() noexcept { return static_cast<char*>(map_pages(buffer_bytes, Pages::on_demand)); }
+void unmap_buffer(void* at) noexcept { unmap_pages(at, buffer_bytes); }
 
 }  // namespace
 
@@ -45,8 +51,7 @@ void CallSamples::add(Type type, KeyHash hash, std::uint64_t kind) noexcept {
 
 void CallSamples::append(Type type, std::string_view bytes, bool is_hashed) noexcept {
   if (is_locked_.exchange(true, std::memory_order_acquire)) return;
-  // Not operator new, whose handler may block or throw inside a read.
-  if (!buffer_) buffer_.reset(static_cast<char*>(std::malloc(buffer_bytes)));
+  if (!buffer_) buffer_ = Bytes{map_buffer(), &unmap_buffer};
   if (buffer_ && used_ <= buffer_bytes - sizeof(Header) - sampled_key_bytes_max) [[likely]] {
     const Header header{type, static_cast<std::uint8_t>(shifts_[type] & 0x7fU), is_hashed,
                         static_cast<std::uint16_t>(std::min(bytes.size(), sampled_key_bytes_max))};
@@ -70,7 +75,7 @@ void CallSamples::take(SteadyMs now, const std::function<void(const Sample&)>& v
     }
   }
   const bool is_idle = size == 0 && recent_ == decltype(recent_){};
-  const Bytes unused = is_idle ? std::move(buffer_) : Bytes{nullptr, &std::free};
+  const Bytes unused = is_idle ? std::move(buffer_) : Bytes{nullptr, &unmap_buffer};
   is_locked_.store(false, std::memory_order_release);
 
   for (std::size_t at = 0; at < size;) {
