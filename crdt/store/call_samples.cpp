@@ -17,11 +17,9 @@ constexpr Ms halving_interval{10'000};
 /// Only a burst touches more than the first pages.
 constexpr std::size_t buffer_bytes = std::size_t{1} << 20, sampled_key_bytes_max = 1'024;
 
-/// A buffer has pages of its own. Freeing such a block of malloc would make glibc keep all later ones.
-char* map_buffer() noexcept { return static_cast<char*>(map_pages(buffer_bytes, Pages::on_demand)); }
-void unmap_buffer(void* at) noexcept { unmap_pages(at, buffer_bytes); }
-
 }  // namespace
+
+void CallSamples::Unmap::operator()(char* buffer) const noexcept { unmap_pages(buffer, buffer_bytes); }
 
 void CallSamples::set_reader(std::function<void(SteadyMs)> reader) {
   reader_ = std::move(reader);
@@ -51,7 +49,8 @@ void CallSamples::add(Type type, KeyHash hash, std::uint64_t kind) noexcept {
 
 void CallSamples::append(Type type, std::string_view bytes, bool is_hashed) noexcept {
   if (is_locked_.exchange(true, std::memory_order_acquire)) return;
-  if (!buffer_) buffer_ = Bytes{map_buffer(), &unmap_buffer};
+  // A buffer has pages of its own. Freeing such a block of malloc would make glibc keep all later ones.
+  if (!buffer_) buffer_.reset(static_cast<char*>(map_pages(buffer_bytes, Pages::on_demand)));
   if (buffer_ && used_ <= buffer_bytes - sizeof(Header) - sampled_key_bytes_max) [[likely]] {
     const Header header{type, static_cast<std::uint8_t>(shifts_[type] & 0x7fU), is_hashed,
                         static_cast<std::uint16_t>(std::min(bytes.size(), sampled_key_bytes_max))};
@@ -75,7 +74,7 @@ void CallSamples::take(SteadyMs now, const std::function<void(const Sample&)>& v
     }
   }
   const bool is_idle = size == 0 && recent_ == decltype(recent_){};
-  const Bytes unused = is_idle ? std::move(buffer_) : Bytes{nullptr, &unmap_buffer};
+  const Bytes unused = is_idle ? std::move(buffer_) : nullptr;
   is_locked_.store(false, std::memory_order_release);
 
   for (std::size_t at = 0; at < size;) {

@@ -8,7 +8,6 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <cstdlib>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -63,17 +62,20 @@ class CallSamples {
     std::uint8_t is_hashed : 1;
     std::uint16_t size;
   };
-  using Bytes = std::unique_ptr<char, decltype(&std::free)>;
+  struct Unmap {
+    void operator()(char* buffer) const noexcept;
+  };
+  using Bytes = std::unique_ptr<char, Unmap>;
 
   void append(Type type, std::string_view bytes, bool is_hashed) noexcept;
   void set_rate(Type type) noexcept;
 
   std::array<std::atomic<std::uint32_t>, types> limits_{};
   std::function<void(SteadyMs)> reader_;
-  Bytes taken_{nullptr, &std::free};  // The buffer that `take` reads, while callers fill the other.
+  Bytes taken_;  // The buffer that `take` reads, while callers fill the other.
 
   alignas(64) std::atomic<bool> is_locked_{false};  // Guards the members below.
-  Bytes buffer_{nullptr, &std::free};
+  Bytes buffer_;
   std::size_t used_ = 0;
   std::array<std::uint32_t, types> recent_{};  // Counts the samples, and is halved at intervals.
   std::array<std::uint8_t, types> shifts_{};   // One call in 2^shift is sampled.
