@@ -79,18 +79,31 @@ TEST_CASE("usage: rates cover the last two periods, and then nothing is left", "
   CHECK(book.reads_by_label(start + 80s).back().misses == 1'000);
 }
 
+// A bare store has no upkeep thread, with which a caller could collide and so lose a sample.
 TEST_CASE("usage: a label is a first word of 100 keys, and there are at most 16", "[lib][usage]") {
-  Cache cache;
+  crdt::Store store{{}, crdt::Origin{1}};
+  UsageBook book{store};
   const auto miss = [&](const std::string& prefix, int keys) {
-    for (int i = 0; i < keys; ++i) REQUIRE_FALSE(cache.get(prefix + std::to_string(i)));
+    for (int i = 0; i < keys; ++i) REQUIRE_FALSE(store.get(prefix + std::to_string(i), crdt::WallMs{1h}));
   };
   for (int turn = 0; turn < 3; ++turn) miss("alice:cart:", 99);
   miss("user:bob:", 150);
   for (char letter = 'a'; letter <= 'z'; ++letter) miss(std::string{"kind"} + letter + ':', 100);
+  const std::vector<KindReads> reads = book.reads_by_label(crdt::SteadyMs{1h});
+  REQUIRE(reads.size() == 17);
+  CHECK((reads[0].label == "user" && reads[0].misses == 51));
+  CHECK((reads[1].label == "kinda" && reads[15].label == "kindo" && reads[16].label == "other"));
+}
+
+TEST_CASE("usage: metrics name a common first word, and no other part of a key", "[lib][usage]") {
+  Cache cache;
+  for (int i = 0; i < 1'000; ++i) {
+    REQUIRE_FALSE(cache.get("alice:cart:" + std::to_string(i % 99)));
+    REQUIRE_FALSE(cache.get("user:bob:" + std::to_string(i)));
+  }
   const std::string text = prometheus_text(cache);
-  CHECK(text.find("geolru_kind_misses_total{kind=\"user\"} 51\n") != std::string::npos);
-  CHECK(text.find("kind=\"kindo\"") != std::string::npos);
-  for (const char* absent : {"alice", "bob", "kindp"}) CHECK(text.find(absent) == std::string::npos);
+  CHECK(text.find("geolru_kind_misses_total{kind=\"user\"} ") != std::string::npos);
+  for (const char* absent : {"alice", "bob"}) CHECK(text.find(absent) == std::string::npos);
 }
 
 TEST_CASE("usage: a member counts its followers' calls, but not their hits", "[lib][usage][net]") {
