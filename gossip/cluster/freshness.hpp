@@ -32,6 +32,8 @@ class Freshness : Component {
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   /// Returns true if this node lags at most a few seconds behind the writes that its live peers can supply.
   [[nodiscard]] bool is_caught_up(Now now) const;
+  /// Returns true if a neighbour that listens is not heard directly, but is not yet unreachable either.
+  [[nodiscard]] bool misses_neighbour(Now now) const;
   /// Returns the other members that are presumed running. The next engine call invalidates the pointers.
   [[nodiscard]] std::vector<const Member*> running_members() const;
   /// Like running_members(), but includes those that have left, unless a newer process has their address.

@@ -98,7 +98,8 @@ Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash, bool is_ahe
 /// Lets a fetch ask the peers within `radius`. The fetch may end during the call.
 void Fetcher::extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at) {
   if (radius > fetching.radius) {
-    fetching.order = sources_.rank(now, hash, fetching.version, fetching.question.has_trace);
+    fetching.order =
+        sources_.rank(now, hash, fetching.version, fetching.question.has_trace, doubts_.is_behind(now));
     if (fetching.holder != LinkId{})
       fetching.order.insert(fetching.order.begin(), {fetching.holder, within_region});
     fetching.next = 0;
@@ -136,7 +137,7 @@ bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
   fetching.is_overtaken = true;
   if (transfers_.pinned(hash) == nullptr && fetching.restarts++ < restarts_max) {
     fetching.version = *wanted;
-    fetching.order = sources_.rank(now, hash, *wanted, false);
+    fetching.order = sources_.rank(now, hash, *wanted, false, false);
     fetching.awaits_region = false;
     fetching.next = 0;
     std::erase_if(fetching.attempts, [](const Fetching::Attempt& attempt) {

@@ -44,7 +44,8 @@ void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answe
 ///   2. The node that wrote `version`.
 ///   3. The nearest node of another region, and the nearest node of a much larger region.
 ///   4. A substitute for each node of step 3, in case that node does not answer.
-std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace) {
+std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace,
+                                  bool has_stalled) {
   const crdt::Owners* const owners = ownership_.owners();
   if (!owners && (version != crdt::Version{} || has_trace)) return rank_by_distance(now, version);
   std::vector<Source> order;
@@ -69,13 +70,15 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
     }
   }
   add(links_.with(version.origin));
-  // Without GC horizons, this node has never forgotten a write early, so it knows every key in the cluster.
-  // Asking another region for an unknown key is then pointless.
-  if (version == crdt::Version{} && replica_.gc_horizons().empty()) return order;
+  // Without GC horizons, this node has never forgotten a write early, so it knows every key that has reached
+  // it. Asking another region or a silent neighbour for an unknown key is then pointless.
+  const bool knows_keys = version == crdt::Version{} && replica_.gc_horizons().empty();
   // Adds all neighbours if the region has at most `copies` nodes, because each then owns every key.
   for (const auto& [origin, link] : links_.established()) {
-    if (!owners && options_.copies != 0 && link->is_near()) add(link);
+    const bool is_pointless = knows_keys && !has_stalled && !is_heard(now, link);
+    if (!owners && options_.copies != 0 && link->is_near() && !is_pointless) add(link);
   }
+  if (knows_keys) return order;
   // Lists `nearest` and `nearest_large` even if they cannot be asked now. Otherwise an atomic call could
   // conclude that the value is lost while one of them holds it.
   const auto any = [](const Link&) { return true; };

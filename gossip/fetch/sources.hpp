@@ -42,8 +42,10 @@ class Sources : Component {
         freshness_{cluster.freshness},
         sender_{sender} {}
 
-  /// Returns the peers to ask for a key, best first. `version` is zero for a key without a stub.
-  [[nodiscard]] std::vector<Source> rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace);
+  /// Returns the peers to ask for a key, best first. `version` is zero for a key without a stub. With
+  /// `has_stalled`, the neighbours only seem silent, because this node has not read from them.
+  [[nodiscard]] std::vector<Source> rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace,
+                                         bool has_stalled);
   /// Returns the link to a source, or null if that peer cannot give this version now.
   [[nodiscard]] Link* usable(Now now, LinkId source, crdt::Version version);
   /// Returns false if the peer's value of this version may be stale, so that this node would reject it.

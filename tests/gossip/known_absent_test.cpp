@@ -75,5 +75,26 @@ TEST_CASE_METHOD(RegionWithRoom, "absent: a member asks while a neighbour is lat
   CHECK(asks(first, {.purpose = FetchPurpose::load}));
 }
 
+TEST_CASE_METHOD(RegionWithRoom, "absent: a member without a link to the writer asks the third", "[absent]") {
+  wires.cut(first, third);
+  wires.run(GENERATE(4s, 15s));
+  wires.set(first, "new", "v");
+  REQUIRE(wires.run_until([&] { return wires.get(second, "new") == "v"; }));
+  wires.fetch(third, "new", {.id = FetchId{1}, .expects_confirmed = true});
+  REQUIRE(wires.run_until([&] { return !third.fetched.empty(); }));
+  CHECK(third.fetched[0].found);
+}
+
+TEST_CASE_METHOD(RegionWithRoom, "absent: a silent neighbour delays no miss, and leaves no doubt",
+                 "[absent]") {
+  for (const Wires::Node* other : {&first, &second}) wires.cut(*other, third);
+  wires.run(4s);
+  wires.fetch(first, "absent", {.id = FetchId{1}});
+  REQUIRE(wires.run_until([&] { return !first.fetched.empty(); }, 100ms));
+  CHECK_FALSE(first.fetched[0].is_unreachable);
+  wires.run(10s);
+  CHECK_FALSE(first.store->may_lack_keys());
+}
+
 }  // namespace
 }  // namespace geolru::gossip

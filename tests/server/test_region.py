@@ -73,6 +73,18 @@ def test_a_reply_waits_for_a_neighbour_but_other_clients_do_not(region):
     assert [writer.read(), writer.read()] == ["OK", "OK"] and writer.is_closed()
 
 
+def test_a_server_that_resumes_finds_the_keys_that_were_set_meanwhile(world):
+    region = world.start_region(3, "--copies", 2)
+    writer, readers = region[0].connect(), [region[2].connect() for _ in range(10)]
+    with region[2].frozen():
+        for i, reader in enumerate(readers):
+            reader.send(encode("GET", f"session:{i}:1999"))
+        for i in range(10):
+            writer.pipeline([["SET", f"session:{i}:{n}", "v" * 200] for n in range(2000)])
+        time.sleep(4)
+    assert [reader.read() for reader in readers] == [b"v" * 200] * 10
+
+
 def test_a_rename_is_completed_although_its_client_has_gone(region):
     other = region[0].connect()
     other.pipeline([["MSET", f"old:{i}", i, f"new:{i}", "replaced"] for i in range(20)])
