@@ -128,11 +128,11 @@ spec:
           resources:
             requests:
               cpu: 100m
-              memory: 416Mi
+              memory: 426Mi
             limits:
-              # 154 MiB for a cache of 128 MiB, 64 MiB of unsent bytes, the reserve of 64 MiB, 32 MiB to track the keys
+              # 154 MiB for a cache of 128 MiB, 64 MiB of unsent bytes, the reserve of 64 MiB, 42 MiB to track the keys
               # of followers, and 100 MiB for the rest of the program. Slow followers can take 512 MiB more.
-              memory: 928Mi
+              memory: 938Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
