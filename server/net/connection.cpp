@@ -62,6 +62,7 @@ void Connection::drop(const std::string& why) {
 void Connection::accept(uv_stream_t& listener, const TlsContext* tls) {
   guarded([&] {
     if (uv_accept(&listener, &socket_.stream) != 0) return close();
+    peer_ = peer_address(descriptor());
     if (socket_.handle.type == UV_TCP) {
       uv_tcp_nodelay(&socket_.tcp, 1);
       uv_tcp_keepalive(&socket_.tcp, 1, keep_alive_seconds);
@@ -90,8 +91,7 @@ int Connection::descriptor() const {
 }
 
 Transport::Info Connection::info() const {
-  return {peer_address(descriptor()), local_address(descriptor()), descriptor(), input_.size(),
-          unsent_bytes()};
+  return {peer_, local_address(descriptor()), descriptor(), input_.size(), unsent_bytes()};
 }
 
 void Connection::wake() {
@@ -121,7 +121,9 @@ void Connection::serve_unfinished() {
       const bool has_work = unfinished_->is_unfinished() || !input_.empty();
       if (has_work && unfinished_->is_waiting()) break;
       if (has_work) input_.consume(unfinished_->serve(input_.view(), discarded));
-      if (!has_work || (!unfinished_->has_more() && !unfinished_->is_waiting())) unfinished_.reset();
+      if (has_work && (unfinished_->has_more() || unfinished_->is_waiting())) continue;
+      unfinished_->on_finished();
+      unfinished_.reset();
     }
   } catch (const std::exception& problem) {
     server_.warn("cannot finish the commands of client " + std::to_string(id_) + ": " + problem.what());

@@ -102,6 +102,7 @@ class Connection final : private Transport {
   Server& server_;
   const ClientId id_;
   Stream socket_{};
+  std::string peer_;  // The client's address, which a closed socket cannot tell.
   uv_write_t write_{};
   std::unique_ptr<TlsStream> tls_;
   std::unique_ptr<Session> session_;  // Null while the connection closes.

@@ -88,6 +88,8 @@ class Session {
   void on_input_ended();
   /// Called when the connection has broken. The remaining requests run only for their effects.
   void on_client_gone();
+  /// Called when the work of a client that has gone is complete.
+  void on_finished() { stopwatch_.finish(std::chrono::steady_clock::now()); }
   /// Wakes the session if it is paused. Called when the node has joined its cluster, or a key is unlocked.
   void resume();
 

@@ -50,6 +50,13 @@ class Stopwatch {
       log_if_slow(now - *std::exchange(transaction_began_, std::nullopt), "EXEC\r\n", {});
   }
 
+  /// Records the open laps of a session that ends without a client.
+  void finish(Time now) {
+    on_answered(now);
+    on_passed(now, false);
+    end_transaction(now);
+  }
+
  private:
   struct Lap {
     std::vector<std::pair<const Command*, std::size_t>> commands;

@@ -141,3 +141,18 @@ def test_client_kill_ends_exactly_the_named_connections(world):
     assert [operator("CLIENT", "KILL", "ID", own, *more) for more in ([], ["SKIPME", "no"])] == [0, 1]
     eventually(lambda: is_closed(operator), "the end of its own connection")
     assert bystander("PING") == "PONG"
+
+
+def test_the_transaction_of_a_killed_client_is_counted_and_logged_with_its_address(world):
+    first, second = world.start_region(2, "--fetch-timeout", "1m", "--slowlog-threshold", "200ms")
+    client, operator = first.connect(), first.connect()
+    address = address_of(client)
+    client.pipeline([["MULTI"], *(["INCR", f"counter:{i}"] for i in range(40))])
+    with second.frozen():
+        client.send(encode("EXEC"))
+        eventually(lambda: "cmdstat_exec" in section(operator, "commandstats"), "the transaction to begin")
+        assert operator("CLIENT", "KILL", "ADDR", address) == 1
+        time.sleep(0.4)
+    entry = [[b"EXEC"], address.encode()]
+    eventually(lambda: entry in [each[3:5] for each in operator("SLOWLOG", "GET", -1)], "the entry of EXEC")
+    assert section(operator, "commandstats")["cmdstat_incr"]["calls"] == "40"
