@@ -131,6 +131,9 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
         shard.confirm(held.cell, rules.confirms);
     }
     if (applied == Applied::stored && !rules.is_missed) stored.may_go = shard.evictor().may_go_for(meta.hash);
+    // A burst of stubs, as after a cut, must not flush what is read here either. If keys are shared, eviction
+    // prefers unread entries anyway.
+    if (applied == Applied::stubbed && !shard.evictor().shares_keys()) stored.may_go = MayGo::unread;
     return applied == Applied::unchanged ? std::nullopt : std::optional{stored};
   });
   // Even a clear that lost voids loads.

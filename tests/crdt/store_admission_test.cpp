@@ -34,6 +34,17 @@ TEST_CASE("admission: a flood from elsewhere leaves the readers here what they u
   REQUIRE(store.stats().turned_away == 0);
 }
 
+TEST_CASE("admission: a burst of stubs displaces unread entries before those that are read", "[store]") {
+  Store store{{.capacity_bytes = 1 << 20, .shards = 1}, self};
+  set_and_read(store, "mine", 100, 100);
+  for (int i = 0; i < 1'500; ++i) arrives(store, "r" + std::to_string(i), 1, 1'000);
+  const std::size_t live = store.stats().live;
+  for (int i = 0; i < 5'000; ++i)
+    deliver(store, stub_of(put_of("s" + std::to_string(i), "v", hlc(2), east)), at(2));
+  REQUIRE(store.stats().live < live);
+  for (int i = 0; i < 100; ++i) REQUIRE(store.ttl("mine" + std::to_string(i), at(2)));
+}
+
 TEST_CASE("admission: where all is read, what arrives is known by name and can be fetched", "[store]") {
   Store store{{.capacity_entries = 3, .shards = 1}, self};
   set_and_read(store, "mine", 3);
