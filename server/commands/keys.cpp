@@ -85,7 +85,9 @@ void expire(Call& call) {
       __builtin_add_overflow(at, From == Base::now ? now.count() : 0, &at))
     throw CommandError{"ERR invalid expire time in '" + std::string{call.command.name} + "' command"};
   const std::optional<Expiry> old = call.draft().expiry();
-  const bool is_allowed = old && conditions.allow(*old, Ms{at});
+  // After `max_ttl` was lowered, no new TTL is later than that of a longer entry.
+  const bool is_allowed = old && conditions.allow(*old, Ms{at}) &&
+                          !(conditions.is_later && old->left > call.node.settings.cache.max_ttl);
   const std::optional<Ms> ends_at = From == Base::epoch ? std::optional{Ms{at}} : std::nullopt;
   if (is_allowed) call.draft().set_lifetime({Lifetime::Kind::limited, std::max(Ms{at}, now) - now, ends_at});
   call.reply.integer(is_allowed);

@@ -327,5 +327,6 @@ def test_both_values_of_max_ttl_mean_no_ttl_while_a_deploy_swaps_them(world):
         assert [writer("EXPIRE", key, 3600), reader("INCR", key)] == [1, 3]
         assert 3000 < reader("TTL", key) <= 3600
         assert [clients[1]("EXPIRE", key, 20000), clients[0]("INCR", key)] == [1, 4]
+        assert clients[0]("EXPIRE", key, 30000, "GT") == 0
         assert 19000 < clients[0]("TTL", key) <= 20000
         assert [writer("PERSIST", key), reader("TTL", key)] == [1, -1]
