@@ -102,7 +102,7 @@ void list_members(Call& call) {
   Reply& reply = call.reply;
   reply.array(members.size());
   for (const Member& member : members) {
-    reply.map(8);
+    reply.map(9);
     reply.field("name").bulk(member.name);
     reply.field("region").bulk(member.region);
     reply.field("address").bulk(member.address);
@@ -112,6 +112,7 @@ void list_members(Call& call) {
     reply.field("round_trip_ms").integer(member.round_trip.count());
     reply.field("lag_ms");
     member.lag_known ? reply.integer(member.lag.count()) : reply.null();
+    reply.field("zone").bulk(member.zone);
   }
 }
 
