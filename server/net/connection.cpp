@@ -145,6 +145,11 @@ void Connection::on_read(ssize_t size, const char* bytes) {
   }
   server_.node().metrics.bytes_received.add(static_cast<std::size_t>(size));
   if (!session_ || !takes_requests_) return;
+  if (server_.failover().has_just_stalled() && input_.empty() && !session_->is_unfinished() &&
+      has_peer_hung_up(descriptor())) {
+    warn("it has given up during a stall of this server; of its waiting writes, only the erases run");
+    session_->client.has_given_up = true;
+  }
   const std::string_view received{bytes, static_cast<std::size_t>(size)};
   if (!tls_) return serve(received);
   Buffer& plaintext = server_.plaintext();

@@ -54,6 +54,7 @@ class Server {
   [[nodiscard]] uv_loop_t& loop() { return loop_; }
   [[nodiscard]] Node& node() { return node_; }
   [[nodiscard]] bool is_stopping() const { return stop_deadline_.has_value(); }
+  [[nodiscard]] const Failover& failover() const { return failover_; }
   void update_clock() { node_.now = Ms{uv_now(&loop_)}; }
 
   // The buffers that connections share. Each is theirs until they return to the loop.

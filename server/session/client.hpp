@@ -28,6 +28,7 @@ struct Client {
 
   ClientId id = 0;
   Protocol protocol = Protocol::resp2;
+  bool has_given_up = false;  ///< The client hung up while its requests waited for a stalled server.
   bool is_authenticated = false;
   unsigned database = 0;
   WriteSet writes;          ///< Those that WAIT waits for.

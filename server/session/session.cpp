@@ -17,6 +17,8 @@ constexpr std::size_t jobs_max = 1024;
 constexpr std::size_t arguments_max = std::size_t{1} << 20;
 constexpr RequestLimits unauthenticated_limits{.bytes = std::size_t{16} << 10, .arguments = 10};
 
+bool is_erase(const Command& command) { return command.name == "del" || command.name == "unlink"; }
+
 /// Returns the error for a command that may not run, or an empty string.
 std::string why_refused(const Command* command, Arguments arguments, const Client& client) {
   if (command == nullptr) return why_unknown(arguments);
@@ -26,6 +28,10 @@ std::string why_refused(const Command* command, Arguments arguments, const Clien
   if (client.only_listens() && !command->has(Command::while_subscribed))
     return "ERR Can't execute '" + std::string{command->name} +
            "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
+  // The client may have repeated or replaced this write on another server. A late erase serves no wrong value.
+  if (client.has_given_up && (command->has(Command::writes) || command->has(Command::runs_script)) &&
+      command->keys.first != 0 && !is_erase(*command))
+    return "TRYAGAIN the client hung up while this server was stalled, so the write was not executed";
   return {};
 }
 
@@ -158,12 +164,14 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
 
   node_.workspace.keys.clear();
   if (client.database != 0) node_.workspace.prefixed_keys.clear();
-  if (client.is_authenticated && !transaction && !client.overrides_caching && !client.is_subscribed() &&
-      !node_.is_loading() && (!node_.locks.has_owners() || fetches_.is_mid_read())) {
+  const bool may_batch =
+      client.is_authenticated && !client.has_given_up && !transaction && !node_.is_loading();
+  if (may_batch && !client.overrides_caching && !client.is_subscribed() &&
+      (!node_.locks.has_owners() || fetches_.is_mid_read())) {
     if (is_plain_get(request) && can_read_strings()) return serve_reads(input, out);
     if (const std::size_t size = serve_writes(input, out); size != 0) return size;
   }
-  if (client.is_authenticated && !transaction && !client.only_listens() && !node_.is_loading()) {
+  if (may_batch && !client.only_listens()) {
     if (const std::size_t size = serve_rewrites(input); size != 0 || is_held_) return size;
   }
   if (!dispatch(request, out)) return 0;
@@ -221,8 +229,7 @@ bool Session::dispatch(const Request& request, Buffer& out) {
 /// server before the client's earlier writes, or the lock's next holder would read old data. Other erases do
 /// not wait, so that a bulk pipeline needs no round trip for each.
 bool Session::may_release_lock(const Command& command, const Request& request) const {
-  if (!node_.settings.cache.confirm_writes || (command.name != "del" && command.name != "unlink"))
-    return false;
+  if (!node_.settings.cache.confirm_writes || !is_erase(command)) return false;
   const Pipeline rest = pipeline_behind(request.size);
   if (is_executing_transaction()) return rest.queued.empty();
   Request next;

@@ -2,9 +2,11 @@
 import contextlib
 import sys
 import threading
+import time
 
 import pytest
 
+from harness import encode
 from rig import PATIENCE, eventually, reserved_port
 from test_clients import CLIENTS, EXIT_IF_NOT_INSTALLED, require, start_client
 from test_setup import certify, connect_by_tls
@@ -127,3 +129,20 @@ def test_a_client_goes_on_through_a_kill_and_a_rolling_restart(world, name, is_s
             server.start()
             await_region()
         assert sums == ["1", "2", "3", "4", "5"]
+
+
+def test_a_server_that_resumes_drops_only_the_sets_that_clients_gave_up(world):
+    frozen, other = world.start_region(2, *NAMED)
+    leaving, patient, moved = frozen.connect(3), frozen.connect(3), other.connect()
+    assert moved("SET", "row", "old") == "OK"
+    with frozen.frozen():
+        leaving.send(encode("SET", "cart", "first") + encode("INCR", "visits") + encode("DEL", "row"))
+        leaving.close()
+        patient.send(encode("SET", "awaited", "kept"))
+        assert moved("SET", "cart", "second") == "OK"
+        time.sleep(1)
+    assert patient.read() == "OK"
+    eventually(lambda: moved("GET", "row") is None, "the erase")
+    eventually(lambda: moved("GET", "awaited") == b"kept", "the awaited set")
+    assert moved("MGET", "cart", "visits") == [b"second", None]
+    assert "has given up" in frozen.log()
