@@ -111,6 +111,10 @@ void Modifying::attempt() {
 
 bool is_counter_cell(std::string_view key) { return key.starts_with(cell_prefix); }
 
+std::string_view name_for_users(std::string_view key) {
+  return is_counter_cell(key) ? key.substr(key.find('\0', cell_prefix.size()) + 1) : key;
+}
+
 Counting::Counting(Core& core, std::string_view name, std::int64_t amount, crdt::Ms window,
                    const AtomicOptions& options)
     : core_{core} {

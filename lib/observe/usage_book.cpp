@@ -7,6 +7,7 @@
 
 #include "crdt/hexadecimal.hpp"
 #include "gossip/core/key_kind.hpp"
+#include "lib/atomic/operations.hpp"
 
 namespace geolru {
 namespace {
@@ -51,9 +52,11 @@ void UsageBook::update(crdt::SteadyMs now) {
     }
   }
   if (kinds_.empty()) {
-    previous_from_ = current_from_ = now;
+    // The first samples may date from any time since the last update.
+    previous_from_ = current_from_ = updated_at_.value_or(now);
     candidates_.clear();
   }
+  updated_at_ = now;
   store_.samples().take(now, [this](const Sample& sample) NOT_CHECKED { count(sample); });
 }
 
@@ -76,12 +79,13 @@ UsageBook::Tally& UsageBook::tally_of(Tallies& tallies, std::uint64_t id, std::s
 }
 
 void UsageBook::count(const Sample& sample) {
-  const auto hash = static_cast<std::uint64_t>(sample.hash ? *sample.hash : store_.hash(sample.key));
-  const gossip::NamedKind named = gossip::named_kind_of_key(sample.key);
+  const std::string_view name = name_for_users(sample.key);
+  const auto hash = static_cast<std::uint64_t>(sample.hash ? *sample.hash : store_.hash(name));
+  const gossip::NamedKind named = gossip::named_kind_of_key(name);
   Tally& key = tally_of(keys_, hash, keys_kept);
   Tally& kind =
       tally_of(kinds_, sample.hash ? sample.kind : static_cast<std::uint64_t>(named.kind), kinds_kept);
-  if (key.name.empty()) key.name = sample.key;
+  if (key.name.empty()) key.name = name;
   if (kind.name.empty()) kind.name = named.name;
   key.current[sample.type] += sample.calls;
   kind.current[sample.type] += sample.calls;

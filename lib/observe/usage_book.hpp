@@ -4,6 +4,7 @@
 
 #include <array>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -54,6 +55,7 @@ class UsageBook {
   Tallies kinds_ GUARDED_BY(mutex_), keys_ GUARDED_BY(mutex_);
   // When the previous and the current period began.
   crdt::SteadyMs previous_from_ GUARDED_BY(mutex_){}, current_from_ GUARDED_BY(mutex_){};
+  std::optional<crdt::SteadyMs> updated_at_ GUARDED_BY(mutex_);
   std::vector<KindReads> labels_ GUARDED_BY(mutex_);
   KindReads other_ GUARDED_BY(mutex_){"other"};
   // First words that are no labels yet, with the hashes of their keys.

@@ -67,6 +67,23 @@ TEST_CASE("usage: every kind of write counts, also if it is declined", "[lib][us
     CHECK(kind_called(usage, name).writes_per_second > 0);
 }
 
+TEST_CASE("usage: the cells of a count appear under its name", "[lib][usage]") {
+  Cache cache;
+  for (int i = 0; i < 500; ++i) REQUIRE(cache.count("rate:1", 1, i % 2 == 0 ? 1h : 2h));
+  const Usage usage = cache.usage();
+  REQUIRE(usage.hot_keys.size() == 1);
+  CHECK(usage.hot_keys[0].key == "rate:1");
+}
+
+TEST_CASE("usage: the first rates count from the update before their calls", "[lib][usage]") {
+  crdt::Store store{{}, crdt::Origin{1}};
+  UsageBook book{store};
+  const crdt::SteadyMs start{1h};
+  CHECK(book.usage(start).kinds.empty());
+  for (int i = 0; i < 200; ++i) REQUIRE_FALSE(store.get("absent:1", crdt::WallMs{1h}));
+  CHECK(book.usage(start + 2s).hot_keys.at(0).reads_per_second == 100);
+}
+
 TEST_CASE("usage: rates cover the last two periods, and then nothing is left", "[lib][usage]") {
   crdt::Store store{{}, crdt::Origin{1}};
   UsageBook book{store};
