@@ -29,7 +29,7 @@ Core::Core(const Options& options, const crdt::StoreOptions& store_options, crdt
       zone{text::trim(options.zone)},
       replicated{store_options.replicated},
       confirms_writes{replicated && options.confirm_writes},
-      serves_followers{options.serve_followers},
+      always_claims{options.serve_followers || options.copies > 1},
       defaults{.timeout = gossip::call_timeout(options.fetch_timeout),
                .reach = static_cast<gossip::Reach>(options.reach),
                .confirms = options.confirm_writes},

@@ -109,7 +109,9 @@ class Core {
   const HeldValues held{store, port};
   const HomeProcess home;
   const std::string region, zone;
-  const bool replicated, confirms_writes, serves_followers;
+  const bool replicated, confirms_writes;
+  /// Loads need a lease even while this node owns every key, because followers or other owners may load too.
+  const bool always_claims;
   /// The defaults of atomic calls. Their `reach` is that of fetches too.
   const gossip::CallTerms defaults;
   /// `peers_timeout` limits a member's fetch, and `fetch_timeout` the caller's wait for it. Zero means none.

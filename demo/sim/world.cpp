@@ -119,6 +119,7 @@ void World::start(NodeId id) {
   of_calls.reach = static_cast<Reach>(options_.reach);
   of_calls.other_max_ttl = node.spec.store.other_max_ttl;
   of_calls.follow = node.spec.follows;
+  of_calls.copies = options_.copies;
   of_calls.serve_followers = node.spec.serves_followers;
   node.process = std::make_unique<Process>(*this, id, of_calls, origin, ++last_process_ << 32,
                                            options_.fetches || node.spec.follows);

@@ -78,8 +78,10 @@ void Ownership::update(Now now) {
   if (members != members_) {
     // A draining node owns nothing, so it needs an assignment even if each of the others owns every key.
     const bool is_divided = members.size() > (is_draining_ ? 0 : options_.copies);
-    owners_ =
-        is_divided ? std::make_shared<const crdt::Owners>(members, store_.self(), options_.copies) : nullptr;
+    ranking_ = is_divided || members.size() > 1
+                   ? std::make_shared<const crdt::Owners>(members, store_.self(), options_.copies)
+                   : nullptr;
+    owners_ = is_divided ? ranking_ : nullptr;
     store_.share_keys(owners_);
     members_ = std::move(members);
     ++revision_;
@@ -144,7 +146,7 @@ bool Ownership::may_have_space(Origin member) const {
 std::vector<const Link*> Ownership::owners_by_rank(crdt::KeyHash hash) const {
   std::vector<const Link*> owners;
   // Callers also want one peer that is not an owner. Take two extra members, as one of them may be this node.
-  for (const Origin origin : owners_->ranked(hash, owners_->copies() + 2 + neighbours_moving_keys())) {
+  for (const Origin origin : ranking_->ranked(hash, ranking_->copies() + 2 + neighbours_moving_keys())) {
     const Link* link = links_.with(origin);
     if (link != nullptr || origin == store_.self()) owners.push_back(link);
   }

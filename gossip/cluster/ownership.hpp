@@ -52,8 +52,10 @@ class Ownership : Component {
 
   /// Returns the assignment of keys to owners, or null if every node owns every key.
   [[nodiscard]] const crdt::Owners* owners() const { return owners_.get(); }
+  /// Returns true if another member owns keys, even if this node owns them all too.
+  [[nodiscard]] bool has_ranking() const { return ranking_ != nullptr; }
   /// Returns the links to a key's owners and to the next members in rank, best first. A null entry stands for
-  /// this node. Members without a link are omitted. Requires that owners() is not null.
+  /// this node. Members without a link are omitted. Requires has_ranking().
   [[nodiscard]] std::vector<const Link*> owners_by_rank(crdt::KeyHash hash) const;
   /// Returns the link to a draining neighbour that owned the key, or null. That neighbour may not have handed
   /// the value over yet.
@@ -72,7 +74,8 @@ class Ownership : Component {
   std::vector<crdt::Owners::Member> members_;
   std::uint64_t revision_ = 0, zones_checked_in_ = 0;
   SteadyMs changed_at_{};
-  std::shared_ptr<const crdt::Owners> owners_;
+  std::shared_ptr<const crdt::Owners> ranking_;
+  std::shared_ptr<const crdt::Owners> owners_;        // Equals `ranking_` if the keys are divided.
   std::optional<crdt::Owners> owners_with_draining_;  // Set while a live member drains.
   bool is_draining_ = false;
   bool is_full_ = false;

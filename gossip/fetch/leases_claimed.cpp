@@ -20,7 +20,7 @@ Claimed answer_by_result(crdt::KeyHash hash, const LoadResult& result) {
 void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) {
   const auto it = claiming_.find(hash);
   const bool is_first = it == claiming_.end();
-  const bool shares = (ownership_.owners() || options_.serves_followers) &&
+  const bool shares = (ownership_.has_ranking() || options_.serves_followers) &&
                       options_.load_wait != Ms::zero() && options_.fetch_timeout != Ms::zero() &&
                       !replica_.is_quarantined() && !is_leaving_;
   // The local application makes only one claim per running load, and so do all followers together. A second
@@ -37,11 +37,11 @@ void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) 
   try {
     claim.waiters.push_back({id, ++last_ticket_, now.steady + options_.load_wait, reports_taken});
     if (claim.has_lease()) return report_taken(hash, claim);
-    if (is_first && ownership_.owners()) {
+    if (is_first && ownership_.has_ranking()) {
       for (const Link* link : ownership_.owners_by_rank(hash))
         claim.order.push_back(link == nullptr ? this_node : link->id);
     } else if (is_first) {
-      // Every node owns every key, so this node grants the lease itself. The lease then only keeps this node
+      // No other member is ranked, so this node grants the lease itself. The lease then only keeps this node
       // and its followers from loading the key at the same time.
       claim.order = {this_node};
     }

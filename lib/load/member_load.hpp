@@ -19,7 +19,7 @@ class MemberLoad final : public KeyLoad {
   [[nodiscard]] bool is_judged_by_member() const override { return false; }
   void erase_key() override { core_.on_write(core_.store.erase(miss_.key, core_.port.wall())); }
 
-  [[nodiscard]] bool uses_leases() const { return core_.store.shares_keys() || core_.serves_followers; }
+  [[nodiscard]] bool uses_leases() const { return core_.store.shares_keys() || core_.always_claims; }
   void claim_lease();
   [[nodiscard]] Poll await_lease(std::optional<gossip::Claimed>& answer);
   void on_claimed(const gossip::Claimed& claimed);

@@ -54,3 +54,26 @@ def test_the_failure_of_a_member_loses_none_of_its_followers_sets(region, fault)
                 assert reader.wait_ready(PATIENCE)
                 assert reader.get_many(written).keys() == set(written)
         assert writer.stats().follower_writes_lost == 0
+
+
+@pytest.mark.parametrize("follow", [False, True])
+def test_two_members_with_two_copies_share_their_loads(follow):
+    def load(key):
+        loads.append(key)
+        eventually(lambda: len(loads) > 1 or any(each.stats().rights_waited for each in members), "the rival")
+        return "row"
+
+    with contextlib.ExitStack() as stack:
+        def start(**options):
+            cache = stack.enter_context(geolru.Cache(fetch_timeout=60, load_wait=60, **options))
+            assert cache.wait_ready(PATIENCE)
+            return cache
+
+        loads, addresses = [], [f"127.0.0.1:{stack.enter_context(reserved_port())}" for _ in range(2)]
+        members = [start(listen=each, seeds=addresses[:number], copies=2, serve_followers=follow)
+                   for number, each in enumerate(addresses)]
+        eventually(lambda: all(each.health().warm for each in members), "the region")
+        assert all(each.confirm(each.set("probe", 1)) for each in members)
+        callers = [start(follow=True, listen=each) for each in addresses] if follow else members
+        calls = [in_thread(lambda cache=cache: cache.get_or_load("key", load)) for cache in callers]
+        assert [each.result(PATIENCE) for each in calls] == ["row", "row"] and loads == ["key"]
