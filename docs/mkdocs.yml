@@ -24,27 +24,38 @@ markdown_extensions:
 plugins: [search]
 nav:
   - Overview: index.md
-  - Using geolru:
-      - Getting started: getting-started.md
-      - Guide: guide.md
+  - Manual:
+      - Start: getting-started.md
+      - Ten words: concepts.md
+      - Cache a database: invalidation.md
+      - Sessions, locks and counters: atomic.md
+      - Members or followers: followers.md
+      - Go to production: deployment.md
+      - Operate and upgrade: operations.md
+      - When something fails: failures.md
+  - Libraries:
+      - C++: guide.md
       - A service in two regions: service.md
-      - Invalidation: invalidation.md
-      - Sessions and counters: atomic.md
-      - Followers: followers.md
+      - C: c.md
       - Python: python.md
       - Python's decorator: python-decorator.md
-      - C: c.md
-      - Redis clients: server.md
-      - Rules for keys: key-rules.md
+      - API reference: api/index.html
+  - Redis clients:
+      - The server: server.md
+      - Commands: server-commands.md
+      - Settings: server-settings.md
+      - Clients and frameworks: server-frameworks.md
       - Applications: applications.md
+  - Reference:
       - Configuration: configuration.md
       - Guarantees: guarantees.md
-  - Running geolru:
-      - Deployment: deployment.md
+      - Limits: limits.md
       - Security: security.md
-      - Warm restarts: snapshots.md
-      - Operations: operations.md
-      - Upgrades and rollbacks: upgrades.md
+      - Statistics: statistics.md
+      - Diagnostics: diagnostics.md
+      - Benchmarks: benchmarks.md
+      - Comparison: comparison.md
+      - Changelog: changelog.md
   - Internals:
       - Architecture: architecture.md
       - Behind the calls: mechanisms.md
@@ -54,13 +65,3 @@ nav:
       - Inside the Python package: python-internals.md
       - Threat model: threats.md
       - Contributing: contributing.md
-  - Reference:
-      - Statistics: statistics.md
-      - Diagnostics: diagnostics.md
-      - Server commands: server-commands.md
-      - Server settings: server-settings.md
-      - Clients and frameworks: server-frameworks.md
-      - API reference: api/index.html
-      - Benchmarks: benchmarks.md
-      - Comparison: comparison.md
-      - Changelog: changelog.md

@@ -52,9 +52,9 @@ struct Difference {
 
 std::vector<Difference> all_differences() {
   using enum Role;
-  const std::string page = "docs/followers.md";
+  const std::string page = "docs/followers.md and docs/limits.md";
   return {
-      // "Local; a key without a copy is unknown."
+      // These calls "are local; a key without a copy is unknown."
       {{"peek"}, {stranger, small}, "", {"nothing"}, page},
       {{"presence"}, {stranger, small}, "", {"unknown"}, page},
       {{"presence"}, {holder}, "absent", {"unknown"}, page},
@@ -62,10 +62,9 @@ std::vector<Difference> all_differences() {
       {{"why"}, {stranger}, "", {"never_seen"}, page},
       // The same rule applies. This follower has room for few stubs, so it may have forgotten the key's.
       {{"why"}, {small}, "", {"too_large", "never_seen"}, page},
-      // "Throw `std::logic_error`; call them on a member."
+      // "Call `watch` and `scan` on a member, since a follower throws an exception."
       {{"watch", "scan", "scan_peers"}, {holder, stranger, small}, "", {"logic_error"}, page},
-      // "A hit is a memory read, and the member executes every other call." A LoadReport calls a value from
-      // another node `loaded`.
+      // The member answers a miss, and a LoadReport calls a value from another node `loaded`.
       {{"get_or_load_async of", "get_or_load_async that throws,"},
        {stranger, small},
        "hit",

@@ -158,7 +158,7 @@ class Atomic(Base):
               alone_if_unreachable: bool = False) -> int:
         """Adds `amount`, which may be 0, and returns the sum over all regions in the current window.
 
-        It never waits for another region. Counters are separate from keys, and `erase_tag(name)` resets one.
+        Other regions' counts arrive late. Counters are separate from keys, and `erase_tag(name)` resets one.
         """
         terms = _terms(None, (), timeout, alone_if_unreachable)
         return self._decide(_decisions.count, name, amount, milliseconds("window", window), terms)

@@ -153,10 +153,10 @@ class GEOLRU_API Cache {
   /// The write still overwrites the old value: the key has none then, on any node. `why` and
   /// `Stats::too_large` tell of it. If another node wrote the value, only this node lacks it.
   ///
-  /// A write waits for the network only with `Options::confirm_writes`. It may wait for memory where values
-  /// pile up beyond the capacity: with more busy threads than cores, or with several values of megabytes at
-  /// once. It waits about 1 ms at most for each 16 KiB. Writes of 128 KiB or more take turns at that.
-  /// `Stats::writes_delayed` counts the waits.
+  /// A write waits for the network on a follower, and with `Options::confirm_writes`. It may wait for memory
+  /// where values pile up beyond the capacity: with more busy threads than cores, or with several values of
+  /// megabytes at once. It waits about 1 ms at most for each 16 KiB. Writes of 128 KiB or more take turns at
+  /// that. `Stats::writes_delayed` counts the waits.
   WriteToken set(std::string_view key, std::string_view value);
   WriteToken set(std::string_view key, std::string_view value, SetOptions options);
   WriteToken set(std::string_view key, std::span<const std::byte> value, SetOptions options = {});
@@ -180,8 +180,8 @@ class GEOLRU_API Cache {
   [[nodiscard]] std::optional<Value> fetch(std::string_view key, FetchOptions options);
 
   /// Returns the value of `key` and marks it as used, or returns nullopt on a miss. After a miss, the cache
-  /// fetches the value in the background from the nearest node that holds it. With `Options::loader`, a miss
-  /// waits for that fetch and then calls the loader, like `get_or_load`.
+  /// fetches the value in the background from the nearest node that holds it. A follower's miss waits for its
+  /// member. With `Options::loader`, a miss waits for the fetch and then calls the loader, like `get_or_load`.
   [[nodiscard]] std::optional<Value> get(std::string_view key);
 
   // -- More ways to read --------------------------------------------------------------------------------
@@ -449,7 +449,7 @@ class GEOLRU_API Cache {
 
   /// Makes the entry of `key` expire `ttl` from now, and returns its remaining TTL; nullopt: this node has no
   /// value. Unlike a `set` of the same value, it never undoes a set, erase, clear or tag erase that another node
-  /// has made meanwhile, except for one within a millisecond of the value's own write. It never waits.
+  /// has made meanwhile, except for one within a millisecond of the value's own write. Only a follower waits.
   ///
   /// The entry keeps its tags, and ends at most `Options::max_ttl` after its value was set; see
   /// `TouchOptions::renews`. A TTL of up to `Options::max_drift` may not be lengthened. Throws
