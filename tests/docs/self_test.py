@@ -3,6 +3,7 @@ import os
 import pathlib
 import tempfile
 
+import first_pages
 import subjects
 from page import Page
 
@@ -68,6 +69,20 @@ def subject_faults(checks):
                                                             for what in found)
 
 
+def first_page_faults(checks):
+    """Adds one wrong line to the table of faults."""
+    pages = {page.path: page for page in checks.pages_of(checks.TOP)}
+    path = first_pages.FAULTS
+    for line, expected in (("| A fault | |", "names no test"),
+                           ("| A fault | `tests/nothing.py`: `a` |", "there is no"),
+                           ("| A fault | `tests/server/test_region.py`: `import` |", "has no test"),
+                           ("Its stubs go.", "uses stub"), ("[a](protocol.md#merge)", "links to protocol.md"),
+                           ("word " * first_pages.WORDS_MAX, "words")):
+        planted = {**pages, path: Page(path, "\n".join([*pages[path].lines, line]))}
+        found = [problem for _, problem in first_pages.cases(checks.TOP, planted) if problem]
+        yield f"{path} with {line[:60]}", bool(found) and all(expected in each for each in found)
+
+
 def run(checks):
     wrong = 0
     with tempfile.TemporaryDirectory() as folder:
@@ -81,9 +96,10 @@ def run(checks):
                 continue
             wrong += 1
             print(f"{name}: expected {expected}, found {found}")
-    for name, is_found in subject_faults(checks):
+    faults = [*subject_faults(checks), *first_page_faults(checks)]
+    for name, is_found in faults:
         if not is_found:
             wrong += 1
             print(f"{name}: not found")
-    print(f"{len(PAGES) + 5} plants, {wrong} wrong")
+    print(f"{len(PAGES) + len(faults)} plants, {wrong} wrong")
     return wrong > 0
