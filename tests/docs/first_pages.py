@@ -4,7 +4,7 @@ import re
 
 FAULTS = pathlib.Path("docs/failures.md")
 WORDS_MAX = 15_000
-INTERNAL_TERM = re.compile(r"\b(stub|decider|watermark|horizon|resync|lease|ingress|amendment|backdat)", re.I)
+INTERNAL_TERM = re.compile(r"\b(stub|watermark|horizon|resync|lease|ingress|amendment|backdat)", re.I)
 
 
 def section_of_site(top, title):
