@@ -87,7 +87,10 @@ std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
   const bool is_new =
       member != nullptr && store_.clock().now(now.wall) - member->stamp.ms() < timing::unreachable_after;
   // Dial a seed that seems dead even if no link to it is needed, so that a long partition can heal.
-  const bool is_lost_seed = due.is_seed && !is_new && topology_.standing(now, due.origin) == Standing::gone;
+  const bool seems_dead = !is_new && topology_.standing(now, due.origin) == Standing::gone;
+  // A node without links cannot hear of the successor of a seed that has left, so it dials that seed at once.
+  const bool seeks_successor = member != nullptr && member->left && links_.established().empty();
+  const bool is_lost_seed = due.is_seed && (seems_dead || seeks_successor);
   const bool is_unwanted = member != nullptr && !is_lost_seed && !topology_.wants_link_with(*member);
   if (is_linked || is_unwanted) {
     if (!may_be_shared(due) || now.steady < next_shared_)

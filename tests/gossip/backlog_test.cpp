@@ -224,6 +224,31 @@ TEST_CASE_METHOD(Cluster, "backlog: a node whose last peer has left keeps stubs 
   CHECK(reserve_of(tiny) == 0);
 }
 
+TEST_CASE_METHOD(Cluster,
+                 "backlog: a node that only dials finds its restarted seed before stubs are forgotten",
+                 "[backlog]") {
+  Node& gone = wires.add(in_region("a"));
+  Node& healthy = wires.add(joining({&gone}, in_region(GENERATE("a", "b"))), Wires::Listens::no);
+  run(15s);
+  write_values(healthy);
+  wires.act(gone, [](Engine& engine, Now now) { engine.leave(now); });
+  run(1s);
+  Setup restarted = small("a");
+  restarted.engine.advertise = gone.address();
+  restarted.engine.seeds = {gone.address()};
+  Node& successor = wires.add(restarted);
+  std::swap(successor.host, gone.host);
+  wires.add(joining({&successor}, small("a")), Wires::Listens::no);
+  run(4s);
+  CHECK(values_of(successor) == 100);
+  wires.cut(successor, healthy);
+  erase_many(successor);
+  run(20s);
+  wires.heal();
+  run(30s);
+  CHECK(values_of(healthy) == 100);
+}
+
 TEST_CASE_METHOD(Cluster, "backlog: a member that is gone does not tie up the reserve", "[backlog]") {
   Node& tiny = wires.add(small("a"));
   Node& other = wires.add(joining({&tiny}, in_region("a")));

@@ -88,6 +88,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("dials: accepted connections do not count against dials of seeds", "gossip/session/connector.cpp",
      "    if (!link.session.is_dialled() || link.is_established()) continue;\n",
      "    if (link.is_established()) continue;\n"),
+    ("dials: a node without links seeks the successor of a seed", "gossip/session/connector.cpp",
+     "member->left && links_.established().empty()", "false"),
     ("dials: and they back off further", "gossip/session/connector.cpp",
      "    if (now.steady < due.rests_until) return", "    if (false) return"),
     ("strangers: the oldest silent one makes room", "gossip/session/connector.cpp",
