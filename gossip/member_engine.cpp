@@ -169,7 +169,7 @@ void MemberEngine::receive_from_follower(Now now, LinkId from, std::span<const s
                             reject(&EngineStats::rejected_nonsense, nonsense + rejected->reason));
   const auto* message = std::get_if<Received>(&decoded);
   if (message == nullptr) return;
-  follower->heard_at = now.steady;
+  follower->heard_at = follower->framed_at = now.steady;
   if (const auto* call = std::get_if<FollowerCall>(message)) {
     serving_.on_call(now, *follower, *call);
   } else if (const auto* part = std::get_if<ReceivedRepetition>(message)) {
@@ -333,6 +333,7 @@ void MemberEngine::refused_credentials(LinkId link) {
 
 void MemberEngine::heard(Now now, LinkId from) {
   if (Link* link = links_.find(from)) link->activity.on_bytes(now.steady);
+  if (FollowerLinks::Follower* const follower = followers_.find(from)) follower->heard_at = now.steady;
 }
 
 void MemberEngine::garbled(Now now, LinkId from, const std::string& reason) {

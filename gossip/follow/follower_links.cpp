@@ -30,7 +30,7 @@ void FollowerLinks::adopt(Now now, Link& link) {
   Follower& follower =
       followers_
           .emplace(link.id, Follower{link.id, link.peer().origin, name_of(link), link.peer().version,
-                                     link.peer().max_ttls().longest(), now.steady})
+                                     link.peer().max_ttls().longest(), now.steady, now.steady})
           .first->second;
   sessions_.give_away(now, link);
   timers_.schedule_by(Timer::followers, now.steady + timing::round_interval);
@@ -243,6 +243,11 @@ void FollowerLinks::on_tick(Now now) {
 
 void FollowerLinks::review(Now now, Follower& follower, bool wants_reads) {
   if (now.steady - follower.heard_at >= timing::link_timeout) return close(now, follower, Goodbye::timed_out);
+  if (follower.phase != Phase::broken && now.steady - follower.framed_at >= timing::frame_max) {
+    ++stats_.rejected_frames;
+    ++stats_.rejected_slow;
+    return close(now, follower, "its message does not end");
+  }
   if (follower.phase == Phase::attaching) {
     const Ms ahead = follower.floor.ms() - store_.clock().now(now.wall);
     // Delays the attachment until this node's clock passes `floor`, so that new writes are stamped later than

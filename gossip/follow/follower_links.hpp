@@ -22,9 +22,10 @@ class FollowerLinks : Component {
     LinkId link{};
     Origin origin{};
     Words name;
-    std::uint32_t version = 0;  ///< The protocol version of the link.
-    Ms longest_ttl{};           ///< The follower rejects a record with a longer TTL.
-    SteadyMs heard_at{}, told_at{}, heartbeat_at{}, dismissed_at{};
+    std::uint32_t version = 0;         ///< The protocol version of the link.
+    Ms longest_ttl{};                  ///< The follower rejects a record with a longer TTL.
+    SteadyMs heard_at{}, framed_at{};  ///< When the last byte and the last whole message arrived.
+    SteadyMs told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;
     Hlc floor = {};  ///< The follower is attached once this node's clock has passed this time.
     /// `written` is the stamp of the follower's last write. `released` is the latest stamp that this node has

@@ -77,6 +77,23 @@ TEST_CASE("serving: a faulty follower loses only its own link", "[follow]") {
   CHECK(fleet.follower.stats().links_lost == 0);
 }
 
+TEST_CASE("serving: a follower keeps its link while a frame arrives, for up to a minute", "[follow]") {
+  Served fleet;
+  const auto say_parts = [&](int seconds) {
+    for (int second = 0; second < seconds; ++second) {
+      fleet.wires.run(1s);
+      fleet.wires.act(fleet.member, [&](Engine& engine, Now at) { engine.heard(at, fleet.odd.link); });
+    }
+  };
+  say_parts(50);
+  fleet.look(1);
+  say_parts(50);
+  CHECK_FALSE(fleet.odd.hung_up);
+  say_parts(11);
+  CHECK(fleet.odd.hung_up);
+  CHECK(fleet.member.stats().rejected_slow == 1);
+}
+
 TEST_CASE("serving: a follower that reads nothing is sent few values, and its waiting calls are bounded",
           "[follow]") {
   Served fleet;

@@ -41,6 +41,9 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "return set.has_value && held.stamp", "return !set.has_value && held.stamp"),
     ("repetition: a new stamp has a deadline", "gossip/follow/serving.cpp",
      "tick(now.wall) > part.deadline)", "tick(now.wall) < Hlc{})"),
+    ("followers: any byte keeps the link", "gossip/member_engine.cpp",
+     "follower->heard_at = now.steady;", "static_cast<void>(follower);"),
+    ("followers: a frame must end", LINKS, "now.steady - follower.framed_at >= timing::frame_max", "false"),
     ("followers: large values take turns", "gossip/follow/postponed_answers.cpp",
      "return unsent < turns_bytes_max &&", "return unsent < 99 * turns_bytes_max &&"),
 ]
