@@ -46,16 +46,20 @@ bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record, std::
   return applied != crdt::Applied::refused;
 }
 
-/// Returns whether `held` may be the record that the member `sent_to` made of an unanswered set, and lacks a
-/// value that the set can supply. If it is another caller's write, that ran while the set's call was waiting,
-/// so either of the two may win.
+/// Returns whether `held` may be a record of an unanswered set, and lacks a value that the set can supply. The
+/// member `sent_to` may have executed the set, and any member may have merged an earlier repetition. If `held`
+/// is another caller's write, that was concurrent with the set's call, so either of the two may win.
 bool RepeatedWrites::may_be_stub_of(Now now, const crdt::Meta& held, const crdt::Incoming& set,
                                     Origin sent_to) {
-  const bool is_alike =
-      store_.has_rule(set.key) || (held.as_of == held.stamp.hlc && held.ttl_ms == set.meta.ttl_ms);
-  return set.has_value && held.stamp.origin == sent_to && is_alike && held.stamp.hlc <= set.meta.stamp.hlc &&
-         store_.wanted(held.hash, now.wall) == held.version() &&
-         held.stamp.hlc > replica_.rules_for_follower().unsafe_up_to;
+  const Hlc forgotten_up_to = replica_.rules_for_follower().unsafe_up_to;
+  const bool has_rule = store_.has_rule(set.key), has_same_ttl = held.ttl_ms == set.meta.ttl_ms;
+  const bool is_alike = has_rule || (held.as_of == held.stamp.hlc && has_same_ttl);
+  const bool is_of_call = held.stamp.origin == sent_to && is_alike && held.stamp.hlc <= set.meta.stamp.hlc &&
+                          held.stamp.hlc > forgotten_up_to;
+  const bool is_of_repetition =
+      !has_rule && held.as_of == set.meta.as_of && has_same_ttl && held.as_of > forgotten_up_to;
+  return set.has_value && (is_of_call || is_of_repetition) &&
+         store_.wanted(held.hash, now.wall) == held.version();
 }
 
 bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_to,

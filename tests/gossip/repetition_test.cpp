@@ -266,6 +266,38 @@ TEST_CASE("repetition: an unanswered set supplies the value to the stub of its o
   for (const char* key : {"other member", "other ttl", "late"}) CHECK(fleet.value_of(key) == "-");
 }
 
+TEST_CASE("repetition: an unanswered set supplies the value to the stub of its earlier repetition",
+          "[follow]") {
+  Repeating fleet;
+  Wires& wires = fleet.wires;
+  fleet.cut_off();
+  crdt::EntryOptions tagged;
+  tagged.tags.add(fleet.first.store->tag("t"));
+  fleet.erase(crdt::tag_hash(fleet.first.store->tag("t")));
+  fleet.set("tagged", "mine", hour, tagged);
+  for (const char* key : {"own", "later", "erased"}) fleet.set(key, "mine");
+  fleet.await_calls();
+  wires.heal();
+  for (const Wires::Node* other : {&fleet.second, &fleet.third}) wires.cut(fleet.follower, *other);
+  REQUIRE(wires.run_until([&] { return wires.get(fleet.first, "own") == "mine"; }));
+  wires.stall(fleet.first, fleet.follower);  // The answer is lost.
+  wires.set(fleet.first, "later", "theirs");
+  wires.erase(fleet.first, "erased");
+  wires.run(100ms);
+  for (const Wires::Node* member : {&fleet.second, &fleet.third}) {
+    crdt::ScanPoint at{};  // Turns all values into stubs.
+    REQUIRE(member->store->drop_unconfirmed(Hlc::end_of(wires.wall(*member)), {}, at, SIZE_MAX));
+  }
+  wires.heal();
+  wires.cut(fleet.follower, fleet.third);
+  fleet.crash();
+  fleet.await_release();
+  CHECK(fleet.value_of("own") == "mine");
+  for (const char* key : {"later", "erased", "tagged"}) CHECK(fleet.value_of(key) == "-");
+  CHECK(fleet.second.store->explain("tagged", wires.wall(fleet.second)).state ==
+        crdt::Explanation::State::tag_erased);
+}
+
 TEST_CASE("repetition: a write stays listed until the new member's neighbours have it", "[follow]") {
   Repeating fleet;
   Wires& wires = fleet.wires;
