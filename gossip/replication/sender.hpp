@@ -125,6 +125,7 @@ class Sender : Component {
   void pump_scan(Now now, Link& link);
   void finish_scan(Now now, Link& link);
   [[nodiscard]] PushHistory::Orphans orphans(Now now) const;
+  [[nodiscard]] bool may_lack_unmarked_orphans(Now now, const Link& link) const;
   void leave_out_delivered(const Link& link, Stamps& held_there);
   [[nodiscard]] bool takes_push(const Link& link) const;
 

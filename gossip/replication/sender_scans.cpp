@@ -188,6 +188,24 @@ void Sender::consider_push(Now now, Link& link) {
     start_catch_up(now, link, {}, true);
     return;
   }
+  if (may_lack_unmarked_orphans(now, link)) start_catch_up(now, link, {}, true);
+}
+
+/// Returns true if the peer has not been sent the writes of a node that died before either side had a watermark
+/// for it. Without a watermark, only the age of its last write shows that the node has fallen silent.
+bool Sender::may_lack_unmarked_orphans(Now now, const Link& link) const {
+  // The end of a catch-up may still bring the watermark.
+  if (links_.any_established([](const Link& each) { return each.streams.in() == Link::In::requested; }))
+    return false;
+  const StampColumn& theirs = link.progress.watermarks();
+  return std::ranges::any_of(replica_.recent_writers(), [&](Origin origin) {
+    if (!watermarks_.of(origin).is_zero() || theirs.find(origin) > theirs.floor() ||
+        origin == store_.self() || links_.with(origin) != nullptr)
+      return false;
+    const auto summary = store_.orphan_summary(origin, {});
+    return !summary.empty() && now.wall - summary.newest.ms() >= timing::unreachable_after &&
+           !pushes_.has_sent(link, origin, summary);
+  });
 }
 
 }  // namespace geolru::gossip

@@ -137,10 +137,39 @@ TEST_CASE("audit: a write of a member that is gone, which only one node heard of
   wires.say(dead, Records{.stream = 1, .records = {*theirs.peek(theirs.hash("last"))}});
   REQUIRE(wires.get(a, "last") == "word");
   REQUIRE_FALSE(b.store->peek(b.store->hash("last")));
+  // The write is pushed only once, so after this loss only an audit can find it.
+  REQUIRE(wires.run_until([&] { return wires.get(b, "last") == "word"; }));
+  b.store->lose(b.store->hash("last"));
   wires.run(60s);
   CHECK(wires.get(b, "last") == "word");
   CHECK(b.stats().audit_orphans == 1);
   CHECK(b.stats().audit_repairs == 0);
+}
+
+TEST_CASE(
+    "audit: a push spreads the erase of a member without a watermark, which a GC horizon hides from audits",
+    "[gossip]") {
+  Wires wires;
+  Wires::Node& b = wires.add();
+  Wires::Node& a = wires.add(joining({&b}));
+  settle(wires, a, b);
+  wires.set(b, "k", "old");
+  wires.run(10ms);
+  geolru::crdt::Store theirs = store_of(Origin{77});
+  theirs.erase("k", wires.wall(a));
+  wires.run(10ms);
+  const Stamp forgotten = wires.erase(b, "other");
+  wires.run(2s);
+  b.store->adopt_gc_horizons({{forgotten.origin, forgotten.hlc}});
+  Wires::Stranger& dead = wires.stranger(a);
+  wires.say(dead, hello_of(wires, a));
+  wires.say(dead, Digest{.begins = 1});
+  wires.say(dead, Records{.stream = 1, .records = {*theirs.peek(theirs.hash("k"))}});
+  REQUIRE(wires.get(a, "k") == "-");
+  const std::uint64_t catch_ups = a.stats().catch_ups;
+  wires.run(60s);
+  CHECK(wires.get(b, "k") == "-");
+  CHECK(a.stats().catch_ups == catch_ups + 1);
 }
 
 TEST_CASE("audit: of what a peer lists only what was closed over and is not held counts as missing",

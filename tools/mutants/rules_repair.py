@@ -184,4 +184,6 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "for (const auto& [origin, watermark] : watermarks_.all()) {"),
     ("audit: a scan lets others have their turn", "gossip/replication/auditor.cpp",
      "store_.resume(job.scan, limits::slots_per_turn_max)", "store_.resume(job.scan, ~std::size_t{0})"),
+    ("push: orphans need no watermark", "gossip/replication/sender_scans.cpp",
+     "if (may_lack_unmarked_orphans(now, link))", "if (false)"),
 ]
