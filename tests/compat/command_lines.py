@@ -11,7 +11,7 @@ import subprocess
 from certificates import Authority
 from harness import case, eventually, expect, joined
 from processes import Node
-from release import RELEASES, TOP, V0_1, built, lines_up_to
+from release import RELEASES, TOP, V0_1, V0_5, built, lines_up_to
 
 
 def for_each_release(claim, releases=built):
@@ -75,6 +75,8 @@ def _(world, release):
     for tool, helps, kept in tools:
         known = flags_in(" ".join(run(release.build, tool, words).stdout for words in helps))
         unused = known - flags_in(" ".join(lines_up_to(release, kept))) - {"--help", "--json"}
+        if release is V0_5:  # Its geolru-node mistakes these flags for --tls-allow.
+            unused -= {"--database-keys", "--session-keys"}
         expect(known and not unused, f"{kept} lacks {unused}")
     usages = run(release.build, "geolru-node", [], "help\n").stdout.partition("commands: ")[2]
     commands = set(re.findall(r"(?:^|; )([a-z-]+)(?=[;:\n]| [A-Z\[])", usages))

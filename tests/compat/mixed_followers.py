@@ -1,7 +1,7 @@
 """Followers of a release work on today's members, and today's followers on the members of a release.
 
-After a failover, a follower repeats each write that may have been lost. Whether a set is repeated with its
-value or as an erase depends on the versions, so these cases accept both. They never accept the old value.
+After a failover, a follower repeats each write that may have been lost. A set keeps its value, but with a
+node of 0.4 it may become an erase. These cases never accept the old value.
 """
 import contextlib
 import json
@@ -14,7 +14,7 @@ from harness import Proxy, case, eventually, expect, holds, joined, lacks
 from mixed_clusters import FAILURES, NEW, PATIENCE, SECURITY, everywhere, expect_no_rejections, name_of, start
 from processes import Node
 from python import variables_for
-from release import HERE, PYTHON, RELEASES
+from release import HERE, PYTHON, RELEASES, V0_4
 from routes import request
 from server import both_versions
 
@@ -159,12 +159,14 @@ def follow(world, version, address, members):
     return follower
 
 
-def expect_failover(follower, member):
+def expect_failover(follower, member, versions):
     """Checks that the follower's writes leave no old value on its next member, and that the link works."""
     follower.wait_for("cache.health().member", member.name)
-    eventually(lambda: lacks(member, "erased") and member.ask("get set").get("value") in (None, "new"),
+    values = (None, "new") if V0_4 in versions else ("new",)
+    eventually(lambda: lacks(member, "erased") and member.ask("get set").get("value") in values,
                f"the old values end at {member.name}", PATIENCE)
-    follower.expect("[cache.fetch('set') in (None, b'new'), cache.fetch('erased')]", [True, None])
+    found = follower("[cache.fetch('set'), cache.fetch('erased')]")
+    expect(found[0] in values and found[1] is None, f"{follower.name} reads its set and its erase as {found}")
     for key in ("only-read", "untouched"):
         expect(holds(member, key, "old"), f"the key {key} is lost, although the follower never wrote it")
         follower.expect(f"cache.get('{key}')", "old")
@@ -188,7 +190,7 @@ def add_crash(follows, crashes, stays):
             expect(all(holds(second, key, "old") for key in ("set", "erased")), "no write was lost")
             expect_no_rejections([first])
             first.kill()
-        expect_failover(follower, second)
+        expect_failover(follower, second, (follows, crashes, stays))
         follower.finish()
         expect_no_rejections([second])
 
@@ -202,7 +204,7 @@ def add_cut(follows, serves):
             wire.flowing.clear()
             # The set is sent into the cut, and the erase is made once the follower has given its member up.
             follower("[cache.set('set', b'new'), cache.erase('erased')]")
-            expect_failover(follower, members[1])
+            expect_failover(follower, members[1], (follows, serves))
             # The delayed set now reaches the first member, where it must not replace this later one.
             follower("cache.set('set', b'latest')")
             wire.flowing.set()
@@ -244,7 +246,7 @@ def counted_request(port):
         return json.loads(body)
 
 
-@for_each_release("follower: gunicorn runs a member for {}/web_app.py, which outlives workers", RELEASES[3:])
+@for_each_release("follower: gunicorn runs a member for {}/web_app.py, which outlives workers", [V0_4])
 def _(world, release):
     with rig.reserved_port() as port, rig.reserved_port() as listen:
         command = [PYTHON, "-P", "-m", "gunicorn", "-c", "python:geolru.gunicorn", "--timeout=120",

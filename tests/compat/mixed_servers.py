@@ -5,11 +5,12 @@ import itertools
 
 from command_lines import for_each_release
 from harness import eventually, expect
-from release import RELEASES
+from release import RELEASES, V0_4, built
 from server import BUILT_WITH_SERVER, both_versions, servers
 from stored_data import expect_format
 
 WITH_ATOMIC_CALLS = [each for each in RELEASES[2:] if each.is_built]
+WITH_ZONES = [each for each in RELEASES[4:] if each.is_built]
 # With the long timeout, a busy machine does not make a server skip its neighbour.
 IN_REGION = ["--region", "eu", "--listen", "127.0.0.1:0", "--fetch-timeout", "30s", "--decide-alone", "false",
              "--http", "any"]
@@ -163,15 +164,17 @@ def _(world, release):
                            f"in step {step}, {command[0]} gave {replies}")
 
 
-@for_each_release("server: an upgrade from {} that adds zones keeps the keys in use", WITH_ATOMIC_CALLS[1:])
-def _(world, release):
+def upgrade_and_lose_a_zone(world, release, upgraded):
+    """Upgrades some of the four servers of a full region, and then kills the first two, which are a zone."""
     sessions, pages = [f"session-{number}" for number in range(300)], itertools.count()
 
-    def restart(starter, index, *flags):
+    def restart(starter, index):
         if region[index]:
             region[index].stop()
         others = [each for each in region[:index] + region[index + 1:] if each]
-        flags += "--name", f"n{index}", "--capacity", "2MiB", "--copies", "2"
+        flags = ["--name", f"n{index}", "--capacity", "2MiB", "--copies", "2"]
+        if starter is today or release in WITH_ZONES:
+            flags += ["--zone", "ab"[index // 2], "--other-max-ttl", "30d"]
         region[index] = join(starter, others, *flags)
 
     def write_pages(count):
@@ -187,8 +190,8 @@ def _(world, release):
             restart(released, index)
         write_pages(4000)
         region[0].connect().pipeline([["SET", key, "s" * 200] for key in sessions])
-        for index in range(4):
-            restart(today, index, "--zone", "ab"[index // 2], "--other-max-ttl", "30d")
+        for index in upgraded:
+            restart(today, index)
             write_pages(100)
             expect_sessions(region[0], f"in step {index}")
         for _ in range(12):  # The members that do not own a session evict it.
@@ -197,3 +200,26 @@ def _(world, release):
         for server in region[:2]:
             server.kill()
         expect_sessions(region[2], "with their zone")
+
+
+@for_each_release("server: an upgrade from {} that adds zones keeps the keys in use", set(built) & {V0_4})
+def _(world, release):
+    upgrade_and_lose_a_zone(world, release, range(4))
+
+
+@for_each_release("server: zones with one of {} and one of today's each hold the keys in use", WITH_ZONES)
+def _(world, release):
+    upgrade_and_lose_a_zone(world, release, (1, 2))
+
+
+@for_each_release("server: one of {} and today's link while max_ttl changes, and name their zones",
+                  WITH_ZONES)
+def _(world, release):
+    with both_versions(world, release) as (released, today):
+        old = join(released, [], "--zone", "a", "--max-ttl", "1d", "--other-max-ttl", "2d")
+        new = join(today, [old], "--zone", "b", "--max-ttl", "2d", "--other-max-ttl", "1d")
+        for writer, reader, database in ((old, new, 0), (new, old, 3)):
+            write_in(writer.connect(), database)
+            expect_writes(reader.connect(), database)
+            zones = sorted(each["zone"] for each in reader.members())
+            expect(zones == [b"a", b"b"], f"{reader.program} lists the zones {zones}")

@@ -17,6 +17,7 @@ MODULES = {"0.2": {"geolru": None, "geolru.django": ["GeolruCache"], "geolru.fla
 MODULES["0.3"] = MODULES["0.2"] | {"geolru.asgi": ["lifespan"], "geolru.django_sessions": ["SessionStore"],
                                    "geolru.gunicorn": ["pre_fork", "post_worker_init", "worker_exit"]}
 MODULES["0.4"] = MODULES["0.3"]
+MODULES["0.5"] = MODULES["0.4"] | {"geolru.dogpile": ["GeolruBackend"]}
 
 
 def variables_for(release, build):

@@ -136,7 +136,10 @@ V0_3 = Release("0.3", "bae661da3da441d09f0469e9a323b796b4bd5957", ("demo", "serv
 # Protocols 5 to 8, of which 8 adds followers, and snapshot format 2.
 V0_4 = Release("0.4", "2812a24ee7ed37d042e4c3cb875ce4743c2cae38", ("demo", "server", "python"),
                ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.4.0"))
-RELEASES = (V0_1, V0_2, V0_3, V0_4)
+# Protocols 5 to 9, of which 9 adds zones, and snapshot format 2.
+V0_5 = Release("0.5", "c9673c7140338c6f5dd9ea0dc927f01e4edcb5b9", ("demo", "server", "python"),
+               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.5.0"))
+RELEASES = (V0_1, V0_2, V0_3, V0_4, V0_5)
 
 # The releases that this run builds. `run` chooses them before it imports the cases.
 built = [RELEASES[-1]]

@@ -58,16 +58,18 @@ def _(world, release):
 def fields_of(line, reply):
     """Returns the named fields of a reply that is a text, or that is a map which RESP2 has flattened."""
     if line.startswith(("INFO", "CLIENT INFO", "CLIENT LIST")):
-        return set(re.findall(r"(?m)(?:^| )([a-z_-]+)[:=]", reply.decode()))
-    return set(reply[::2]) if line in ("HELLO", "GEOLRU.HEALTH") and isinstance(reply, list) else set()
+        return set(re.findall(r"(?m)(?:^| )([A-Za-z_-]+)[:=]", reply.decode()))
+    is_map = line in ("HELLO", "GEOLRU.HEALTH", "GEOLRU.USAGE", "SENTINEL MASTER cache")
+    return set(reply[::2]) if is_map and isinstance(reply, list) else set()
 
 
 def add_commands(protocol):
     @for_each_release(f"server: it gives the replies of {{}} in RESP{protocol}", WITH_SERVER)
     def _(world, release):
         lines = release.lines_of("server_commands.txt")
+        flags = lines.pop(0).split() if lines[0].startswith("--") else []
         with both_versions(world, release) as versions:
-            old, new = (version.start().connect(protocol) for version in versions)
+            old, new = (version.start(*flags).connect(protocol) for version in versions)
             if release.is_built:
                 known = {each[0].decode().upper() for each in old("COMMAND")}
                 unused = known - {line.removeprefix("~ ").split()[0]
