@@ -4,6 +4,7 @@ It takes the flags and gives the first line of `geolru-node --json`, so that `pr
 geolru-node itself has no commands for fetches, atomic calls and confirmations.
 """
 import argparse
+import importlib
 import itertools
 import json
 import logging
@@ -17,18 +18,35 @@ def as_text(value):
     return value.decode() if isinstance(value, bytes) else str(value)
 
 
+def error_of(call):
+    try:
+        return f"no error, but {call()!r}"
+    except Exception as error:
+        return type(error).__name__
+
+
+def dogpile_region(options):
+    import dogpile.cache
+    importlib.import_module("geolru.dogpile")  # Release 0.4 lacks this module.
+    return dogpile.cache.make_region().configure("geolru", arguments={"from_env": False, **options})
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--json", action="store_true")
+    parser.add_argument("--dogpile", action="store_true", help="open the cache by dogpile.cache, as `region`")
     for flag in ("--name", "--region", "--listen", "--seeds", "--secrets", "--cluster"):
         parser.add_argument(flag)
     options = {name: value for name, value in vars(parser.parse_args()).items() if name != "json" and value}
     logging.basicConfig(level=logging.INFO)
-    with geolru.Cache(follow=True, codec="raw", **options) as cache:
+    options["follow"] = True
+    region = dogpile_region(options) if options.pop("dogpile", False) else None
+    with region.backend.cache if region else geolru.Cache(codec="raw", **options) as cache:
+        names = {"cache": cache, "region": region, "error_of": error_of, "geolru": geolru, "time": time}
         print(json.dumps({"port": 0}), flush=True)
         for line in itertools.takewhile(lambda each: each != "quit\n", sys.stdin):
             try:
-                answer = {"result": eval(line, {"cache": cache, "geolru": geolru, "time": time})}
+                answer = {"result": eval(line, names)}
             except Exception as error:
                 answer = {"error": f"{line.strip()} raised {error!r}"}
             print(json.dumps(answer, default=as_text), flush=True)
