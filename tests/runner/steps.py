@@ -2,14 +2,19 @@
 import dataclasses
 import functools
 import glob
+import hashlib
 import os
-import subprocess
+import pathlib
 from collections.abc import Callable
 
 from builds import Folder
 from scheduler import Job, Load, as_one_test, as_preparation, by_last_line
 
 SERVER = ("server/geolru-server", "tests/service/librouting.so")
+# The sources of the simulator and of the code that it runs.
+SIMULATED = ("crdt/**", "gossip/**", "lib/**", "demo/sim/**", "demo/sim_main.cpp")
+NOT_SIMULATED = ("gossip/transport/driver/", "gossip/transport/net/", "gossip/transport/tls/", "lib/c/",
+                 "lib/include/geolru/version.hpp")
 
 
 class Plan:
@@ -55,11 +60,19 @@ def step(group: str):
     return register
 
 
+def first_seed() -> int:
+    """Hashes the simulated sources. It reads the files and not git, so a commit does not change the seeds."""
+    paths = {path for pattern in SIMULATED for path in glob.glob(pattern, recursive=True)
+             if path.endswith((".cpp", ".hpp", ".capnp")) and not path.startswith(NOT_SIMULATED)}
+    digest = hashlib.sha256()
+    for path in sorted(paths):
+        digest.update(pathlib.Path(path).read_bytes())
+    return int(digest.hexdigest()[:8], 16)
+
+
 def swarm_command(count: int) -> tuple[str, str]:
-    """The seeds follow from the commit, so each commit has other seeds and a stable verdict."""
-    commit = subprocess.run(["git", "-c", "safe.directory=*", "rev-parse", "HEAD"], stdout=subprocess.PIPE,
-                            text=True, check=False).stdout
-    first = int(commit[:8] or "0", 16)
+    """A change of the simulated sources gets other seeds, and any other change keeps the seeds."""
+    first = first_seed()
     seeds = f"{first}..{first + count - 1}"
     return f"random clusters, seeds {seeds}", f"build/demo/geolru-sim swarm --seeds {seeds}"
 
