@@ -11,7 +11,7 @@ from conan.tools.meson import Meson, MesonToolchain
 
 class Geolru(ConanFile):
     name = "geolru"
-    version = "0.5.0"
+    version = "0.6.0"
     description = "A geo-distributed LRU cache with expiration"
     license = "MIT"
     package_type = "library"
