@@ -230,7 +230,7 @@ void StubLedger::begin_sifting() {
 /// Returns false if the reserve is full. Unsent values give way to the loan.
 bool StubLedger::borrow(std::size_t bytes) {
   bytes += std::max((loan_ + bytes) / loan_ahead_share, StubBudget::bytes_typical);
-  unsent_.evict_to_fit(bytes);
+  unsent_.evict_to_fit(bytes, Reserve::For::stubs);
   if (!reserve_.take(bytes, Reserve::For::stubs)) return false;
   loan_ += bytes;
   return true;
@@ -242,7 +242,7 @@ void StubLedger::repay_loan() {
   if (loan_ == 0) return;
   const std::size_t excess = options_.stubs.excess(stubs_.bytes(), stubs_.size());
   const std::size_t kept = std::min(loan_, excess + excess / loan_ahead_share);
-  reserve_.give_back(loan_ - kept);
+  reserve_.give_back(loan_ - kept, Reserve::For::stubs);
   loan_ = kept;
 }
 

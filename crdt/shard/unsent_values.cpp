@@ -6,8 +6,8 @@ namespace geolru::crdt {
 
 [[gnu::noinline]] void UnsentValues::add(Place place, std::uint64_t event, const Block& block) noexcept {
   const std::size_t bytes = block.footprint() + overhead_bytes;
-  if (bytes > reserve_.limit_for(Reserve::For::values)) return;
-  evict_to_fit(bytes);
+  if (bytes > reserve_.share()) return;
+  evict_to_fit(bytes, Reserve::For::values);
   if (!reserve_.take(bytes, Reserve::For::values)) return;
   try {
     Values added;  // Allocates the node before anything is changed.
@@ -15,7 +15,7 @@ namespace geolru::crdt {
     Values::iterator& indexed = by_place_[place];
     indexed = values_.insert(values_.end(), added.extract(added.begin()));
   } catch (const std::bad_alloc&) {
-    return reserve_.give_back(bytes);
+    return reserve_.give_back(bytes, Reserve::For::values);
   }
   block_bytes_ += block.footprint();
   is_empty_.store(false, std::memory_order_relaxed);
@@ -33,7 +33,7 @@ const Block* UnsentValues::find(Place place) const {
 UnsentValues::Values::iterator UnsentValues::erase(Values::iterator value) noexcept {
   const std::size_t footprint = value->second.block->footprint();
   block_bytes_ -= footprint;
-  reserve_.give_back(footprint + overhead_bytes);
+  reserve_.give_back(footprint + overhead_bytes, Reserve::For::values);
   by_place_.erase(value->second.place);
   if (by_place_.empty()) {
     decltype(by_place_){}.swap(by_place_);  // Frees the buckets.
@@ -48,9 +48,8 @@ void UnsentValues::set_streamed(Streamed streamed) noexcept {
     value = streamed.covers(value->first, *value->second.block) ? erase(value) : std::next(value);
 }
 
-void UnsentValues::evict_to_fit(std::size_t bytes) noexcept {
-  while (!values_.empty() && reserve_.taken() + bytes > reserve_.limit_for(Reserve::For::values))
-    erase(values_.begin());
+void UnsentValues::evict_to_fit(std::size_t bytes, Reserve::For use) noexcept {
+  while (!values_.empty() && reserve_.must_drop_values(bytes, use)) erase(values_.begin());
 }
 
 void UnsentValues::clear() noexcept {

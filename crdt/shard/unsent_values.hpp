@@ -51,9 +51,8 @@ class UnsentValues {
 
   /// Releases the values that no link needs any more.
   void set_streamed(Streamed streamed) noexcept;
-  /// Drops the oldest values until `bytes` more fit into the share of the reserve that values may use, or
-  /// none is left.
-  void evict_to_fit(std::size_t bytes) noexcept;
+  /// Drops the oldest values while they would exceed their part of the reserve once `use` has taken `bytes`.
+  void evict_to_fit(std::size_t bytes, Reserve::For use) noexcept;
   void clear() noexcept;
 
   /// Bytes of the reserve that these values take, bookkeeping included.

@@ -23,8 +23,9 @@ void ReserveWatch::on_tick(Now now, bool is_ready, bool is_peer_absent) {
   const crdt::StoreStats held = store_.stats();
   const std::size_t reserve = store_.options().reserve_bytes;
   if (is_ready) {
-    estimate_tolerance({now.steady, static_cast<double>(held.live + held.stubs + held.stubs_dropped)},
-                       held.stub_budget_bytes + std::min(reserve, ~held.stub_budget_bytes));
+    estimate_tolerance(
+        {now.steady, static_cast<double>(held.live + held.stubs + held.stubs_dropped)},
+        held.stub_budget_bytes + std::min(crdt::Reserve::share_of(reserve), ~held.stub_budget_bytes));
   }
   // A store that overflows forgets many stubs at once, and so falls below the threshold. The problem then
   // stays until the peer is back, because that peer will have to drop values.

@@ -136,6 +136,17 @@ TEST_CASE_METHOD(Streaming, "reserve: when it is full the oldest values go", "[r
   CHECK(store.check() == "");
 }
 
+TEST_CASE("reserve: stubs and values each leave the other an eighth", "[reserve]") {
+  using enum Reserve::For;
+  const auto [first, second] = GENERATE(std::pair{stubs, values}, std::pair{values, stubs});
+  Reserve reserve{800};
+  CHECK(reserve.take(700, first));
+  CHECK_FALSE(reserve.take(1, first));
+  CHECK(reserve.must_drop_values(100, second) == (first == values));
+  CHECK(reserve.take(100, second));
+  CHECK_FALSE(reserve.take(1, second));
+}
+
 TEST_CASE_METHOD(Streaming, "reserve: a value that was replaced, ended or doubted is not sent", "[reserve]") {
   write(11);
   REQUIRE(store.give(store.hash("0"), at(0)));
