@@ -15,6 +15,8 @@ constexpr std::array<Us, 4> knock_again{1s, 2s, 4s, 8s};
 constexpr Us hear_every{1s};
 /// Slightly less than the timeout of a link that receives no bytes.
 constexpr Us long_frame{9s};
+/// Maximum number of bytes that a line carries for one connection before it serves the next.
+constexpr std::size_t turn_bytes = 3'000;
 
 Us time_for(std::size_t bytes, std::size_t bytes_per_s) {
   return bytes_per_s == 0 ? Us{0} : Us{static_cast<std::int64_t>(bytes * 1'000'000 / bytes_per_s)};
@@ -150,22 +152,56 @@ void Network::pump(ConnectionId id, unsigned side) {
   Pipe& pipe = connection.pipes[side];
   const NodeId from = connection.ends[side].node;
   const NodeId to = connection.ends[1 - side].node;
-  while (pipe.departed < pipe.items.size() && pipe.buffered < options_.buffer_bytes) {
-    Item& item = pipe.items[pipe.departed++];
+  const bool has_line = options_.line_bytes_per_s != 0 && region_[from] != region_[to];
+  while (pipe.accepted < pipe.items.size() && pipe.buffered < options_.buffer_bytes) {
+    const Frame& frame = pipe.items[pipe.accepted++].frame;
+    if (!frame) continue;
+    pipe.buffered += frame->size();
+    (has_line ? pipe.uncarried : pipe.carried) += frame->size();
+    Traffic& traffic = traffic_[{from, to}];
+    ++traffic.frames;
+    traffic.bytes += frame->size();
+    if (pipe.taken == 0) events_.after(Us{0}, [this, id, side] { took(id, side); });
+    pipe.taken += static_cast<std::uint32_t>(frame->size());
+  }
+  for (; pipe.departed < pipe.accepted; ++pipe.departed) {
+    Item& item = pipe.items[pipe.departed];
     const std::size_t bytes = item.frame ? item.frame->size() : 0;
+    if (bytes > pipe.carried) break;
+    pipe.carried -= bytes;
     item.begins = std::max(pipe.last_due, events_.now() + delay(from, to));
     item.due = item.begins + time_for(bytes, options_.bytes_per_s);
     pipe.last_due = item.due;
-    if (item.frame) {
-      pipe.buffered += bytes;
-      Traffic& traffic = traffic_[{from, to}];
-      ++traffic.frames;
-      traffic.bytes += bytes;
-      if (pipe.taken == 0) events_.after(Us{0}, [this, id, side] { took(id, side); });
-      pipe.taken += static_cast<std::uint32_t>(bytes);
-    }
   }
   if (!pipe.arrival && pipe.departed > 0) schedule_arrival(id, side, pipe.items.front().due);
+  if (pipe.uncarried == 0 || is_cut(from, to) || std::exchange(pipe.has_turn, true)) return;
+  Line& line = lines_[{region_[from], region_[to]}];
+  line.turns.emplace_back(id, side);
+  if (line.turns.size() == 1) begin_turn(line);
+}
+
+void Network::begin_turn(Line& line) {
+  const auto [id, side] = line.turns.front();
+  const std::size_t bytes =
+      connections_[id] ? std::min(connections_[id]->pipes[side].uncarried, turn_bytes) : 0;
+  events_.after(time_for(bytes, line.bytes_per_s.value_or(options_.line_bytes_per_s)), [this, &line, bytes] {
+    end_turn(line.turns.front().first, line.turns.front().second, bytes);
+    line.turns.pop_front();
+    if (!line.turns.empty()) begin_turn(line);
+  });
+}
+
+void Network::end_turn(ConnectionId id, unsigned side, std::size_t bytes) {
+  if (!connections_[id]) return;
+  Pipe& pipe = connections_[id]->pipes[side];
+  pipe.has_turn = false;
+  pipe.uncarried -= bytes;
+  pipe.carried += bytes;
+  pump(id, side);
+  // The reader hears of a frame that takes several turns.
+  const End reader = connections_[id]->ends[1 - side];
+  if (pipe.departed == 0 && alive(reader) && hosts_.ready_at(reader.node) <= events_.now())
+    hosts_.heard(reader.node, reader.link);
 }
 
 void Network::took(ConnectionId id, unsigned side) {
@@ -219,6 +255,7 @@ void Network::arrive(ConnectionId id, unsigned side) {
 
   const Item item = std::move(pipe.items.front());
   pipe.items.pop_front();
+  --pipe.accepted;
   --pipe.departed;
   const std::size_t bytes = item.frame ? item.frame->size() : 0;
   pipe.buffered -= bytes;
@@ -285,6 +322,7 @@ void Network::heal(NodeId from, NodeId to) {
       if (connection.ends[side].node != from || connection.ends[1 - side].node != to) continue;
       const Pipe& pipe = connection.pipes[side];
       if (!pipe.arrival && pipe.departed > 0) schedule_arrival(id, side, events_.now() + delay(from, to));
+      if (pipe.uncarried != 0) pump(id, side);
     }
   }
 }

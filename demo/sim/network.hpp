@@ -49,6 +49,8 @@ struct NetworkOptions {
   unsigned jitter_per_mille = 100;        ///< Of the delay, added at random.
   std::size_t bytes_per_s = 0;            ///< Of one connection; 0: unlimited.
   std::size_t buffer_bytes = 256 * 1024;  ///< What a connection takes before its reader has read.
+  /// Bandwidth of each *line*, which all connections from one region to another share; 0: unlimited.
+  std::size_t line_bytes_per_s = 0;
 };
 
 class Network {
@@ -80,6 +82,10 @@ class Network {
   void host_gone(NodeId node, bool peers_learn);
   /// Bytes a node reads per second and connection; 0: as they come.
   void set_read_rate(NodeId node, std::size_t bytes_per_s);
+  /// Changes the bandwidth of a line. Requires NetworkOptions::line_bytes_per_s.
+  void set_line_rate(std::size_t from_region, std::size_t to_region, std::size_t bytes_per_s) {
+    lines_[{from_region, to_region}].bytes_per_s = bytes_per_s;
+  }
 
   // -- Counts ----------------------------------------------------------------------------------------
   struct Traffic {
@@ -111,10 +117,14 @@ class Network {
     Us begins{};  // when its first byte is there,
     Us due{};     // and its last
   };
-  /// One direction. The first `departed` items are on their way.
+  /// One direction. The socket has taken the first `accepted` items, and the first `departed` have passed
+  /// the line.
   struct Pipe {
     std::deque<Item> items;
-    std::size_t departed = 0, buffered = 0, unsent = 0, overfill = 0;
+    std::size_t accepted = 0, departed = 0, buffered = 0, unsent = 0, overfill = 0;
+    std::size_t uncarried = 0;  // Accepted bytes that wait for the line.
+    std::size_t carried = 0;    // Bytes that the line has carried of the items that have not departed.
+    bool has_turn = false;      // The pipe is listed in Line::turns.
     Us last_due{};
     std::optional<Us> arrival;  // for which the first item is scheduled
     Us heard_at{};              // when the reader last had bytes of it,
@@ -127,6 +137,11 @@ class Network {
     std::array<End, 2> ends;
     std::array<Pipe, 2> pipes;
   };
+  /// The pipes that wait for a line take turns, a few packets each.
+  struct Line {
+    std::optional<std::size_t> bytes_per_s;
+    std::deque<std::pair<ConnectionId, unsigned>> turns;  // The first is being carried.
+  };
 
   [[nodiscard]] Us delay(NodeId from, NodeId to);
   [[nodiscard]] bool alive(const End& end) const {
@@ -135,6 +150,8 @@ class Network {
   void knock(ConnectionId id, Address to, unsigned attempt);
   void welcome(ConnectionId id, NodeId at);
   void pump(ConnectionId id, unsigned side);
+  void begin_turn(Line& line);
+  void end_turn(ConnectionId id, unsigned side, std::size_t bytes);
   void schedule_arrival(ConnectionId id, unsigned side, Us when);
   void hear(ConnectionId id, unsigned side);
   void arrive(ConnectionId id, unsigned side);
@@ -151,7 +168,8 @@ class Network {
   std::vector<std::size_t> region_, read_rate_;
   std::set<std::pair<NodeId, NodeId>> cut_;
   std::map<std::pair<NodeId, NodeId>, Us> lag_;
-  std::vector<std::unique_ptr<Connection>> connections_;  // null: over
+  std::map<std::pair<std::size_t, std::size_t>, Line> lines_;  // By the regions of sender and receiver.
+  std::vector<std::unique_ptr<Connection>> connections_;       // null: over
   struct LinkEnd {
     ConnectionId id = 0;
     std::uint8_t side = 0;
