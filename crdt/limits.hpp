@@ -52,6 +52,8 @@ inline constexpr std::size_t hello_frame_bytes_max = 4 * 1024;
 inline constexpr std::size_t records_per_frame_max = 4096;
 /// A frame of records is finished once it holds this many bytes. Its last value may exceed the target.
 inline constexpr std::size_t records_frame_bytes_target = 64 * 1024;
+/// Approximate size of a record on the wire without its key and value. Keeps frames near their target size.
+inline constexpr std::size_t record_overhead_bytes = 32;
 inline constexpr std::size_t digest_rows_max = 65'536;
 /// A resume token holds the sender's origin and a position for each shard.
 inline constexpr std::size_t resume_token_bytes_max = (1 + shards_max) * sizeof(std::uint64_t);

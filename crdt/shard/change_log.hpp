@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "crdt/shard/change_ring.hpp"
+#include "crdt/shard/displaced_writes.hpp"
 #include "crdt/shard/origins.hpp"
 #include "crdt/shard/unsent_values.hpp"
 
@@ -15,20 +16,22 @@ namespace geolru::crdt {
 class ChangeLog {
  public:
   ChangeLog(std::size_t events, Origins& origins, Reserve& reserve)
-      : ring_{events}, origins_{origins}, unsent_{reserve} {}
+      : ring_{events}, origins_{origins}, unsent_{reserve}, displaced_{events} {}
 
   [[nodiscard]] const ChangeRing& ring() const { return ring_; }
   [[nodiscard]] UnsentValues& unsent() { return unsent_; }
   [[nodiscard]] const UnsentValues& unsent() const { return unsent_; }
+  [[nodiscard]] DisplacedWrites& displaced() { return displaced_; }
+  [[nodiscard]] const DisplacedWrites& displaced() const { return displaced_; }
 
   /// Records a change of a slot. Returns the low 32 bits of the event's number.
-  std::uint32_t push(Place place, Hlc stamp, std::uint16_t origin, Streams who) {
+  std::uint32_t push(Place place, Hlc stamp, std::uint16_t origin, Streams who, bool is_erase = false) {
     if (ring_.is_full()) {
       const ChangeRing::Event& oldest = ring_.oldest();
       Origins::Row& row = origins_[static_cast<std::uint16_t>(oldest.origin)];
       row.overrun = std::max(row.overrun, std::min(oldest.stamped_by(), row.newest));
     }
-    return ring_.push(place, stamp, origin, who);
+    return ring_.push(place, stamp, origin, who, is_erase);
   }
   /// Records a change of an entry, whose write has this stamp.
   void push(Place place, Hlc stamp, Block& block, Streams who) {
@@ -44,15 +47,17 @@ class ChangeLog {
     return block.was_queued() && unsent_.is_awaited(last_event_of(block), block);
   }
 
- private:
+  /// Returns the number of the entry's last event, or a later number if that event is 2^32 or more events old.
   [[nodiscard]] std::uint64_t last_event_of(const Block& block) const {
     const std::uint32_t back = static_cast<std::uint32_t>(ring_.head()) - block.last_event();
     return ring_.head() - std::min<std::uint64_t>(back, ring_.head());
   }
 
+ private:
   ChangeRing ring_;
   Origins& origins_;
   UnsentValues unsent_;
+  DisplacedWrites displaced_;
 };
 
 }  // namespace geolru::crdt

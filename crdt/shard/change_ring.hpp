@@ -25,7 +25,8 @@ class ChangeRing {
  public:
   struct Event {
     std::uint64_t place;
-    std::uint64_t ms : 46;  // The stamp's milliseconds. 46 bits last for another 2,000 years.
+    std::uint64_t ms : 45;  // The stamp's milliseconds. 45 bits last for another 1,000 years.
+    std::uint64_t is_erase : 1;
     std::uint64_t origin : 16;
     std::uint64_t streams : 2;
 
@@ -43,12 +44,13 @@ class ChangeRing {
   [[nodiscard]] bool is_full() const { return size_ != 0 && head() > size_; }
   [[nodiscard]] const Event& oldest() const { return at(head()); }
   /// Appends an event. Returns the low 32 bits of its sequence number.
-  std::uint32_t push(Place place, Hlc stamp, std::uint16_t origin, Streams who) {
+  std::uint32_t push(Place place, Hlc stamp, std::uint16_t origin, Streams who, bool is_erase = false) {
     if (size_ == 0) return 0;
     const std::uint64_t number = head_.load(std::memory_order_relaxed);
     Event& event = events_[number & (size_ - 1)];
     event.place = static_cast<std::uint64_t>(place);
-    event.ms = (stamp.raw >> 16) & ((std::uint64_t{1} << 46) - 1);
+    event.ms = (stamp.raw >> 16) & ((std::uint64_t{1} << 45) - 1);
+    event.is_erase = is_erase;
     event.origin = origin;
     event.streams = static_cast<std::uint64_t>(who) & 3;
     __builtin_prefetch(&at(number + events_per_line), 1);

@@ -18,8 +18,16 @@ namespace geolru::crdt {
 struct ScanFilter {
   Stamps watermarks;
   Hlc resync_up_to;
+  /// If this is the store's origin, the scan is a *replay*: it selects only the keys that this node has written.
+  Origin writer = Origin::none;
+  /// For each shard, an event before which the peer was sent every change. May be empty.
+  std::vector<std::uint64_t> sent_before = {};
 
   [[nodiscard]] bool is_resync() const { return !resync_up_to.is_zero(); }
+  [[nodiscard]] bool is_replay() const { return writer != Origin::none; }
+  [[nodiscard]] std::uint64_t first_unsent(std::size_t shard) const {
+    return sent_before.empty() ? 0 : sent_before[shard];
+  }
 };
 
 /// The progress of a scan, from which another scan can resume.
@@ -44,6 +52,8 @@ struct Scan {
   /// The progress of the scan in one shard.
   struct Visit {
     enum class Phase { waiting, changes, slots, done } phase = Phase::waiting;
+    /// The phase `changes` only looks for erases that a value has replaced, and the phase `slots` follows.
+    bool seeks_erases = false;
     Place next{};                 ///< In the phase `slots`: all slots before this place were visited.
     std::uint64_t event = 0;      ///< In the phase `changes`: the next event to read.
     std::uint64_t ring_head = 0;  ///< The head of the change ring when the scan entered the shard.

@@ -245,7 +245,7 @@ void Shard::note_came(const Stub& write) {
   // Nothing fails from here on.
   note_came(stub);
   unsent().discard(stub.place);
-  log_.push(stub.place, stub.stamp, stub.origin, who);
+  log_.push(stub.place, stub.stamp, stub.origin, who, stub.deleted);
   if (is_clear) return ledger_.set_clear(stub);
   if (known.cell) drop_entry(known.cell, stub.place);
   ledger_.put(spot, stub, known);
@@ -301,7 +301,7 @@ void Shard::note_change(const LookupKey& key, const Known& known, Streams who) {
   if (known.cell) {
     log_.push(key.place, known.block()->stamp(), *known.block(), who);
   } else if (known.stub) {
-    log_.push(key.place, known.stub->stamp, known.stub->origin, who);
+    log_.push(key.place, known.stub->stamp, known.stub->origin, who, known.stub->deleted);
   }
 }
 

@@ -57,6 +57,8 @@ class Shard {
   [[nodiscard]] const Index& index() const { return index_; }
   [[nodiscard]] const Origins& origins() const { return origins_; }
   [[nodiscard]] const ChangeRing& ring() const { return log_.ring(); }
+  [[nodiscard]] const ChangeLog& log() const { return log_; }
+  [[nodiscard]] DisplacedWrites& displaced() { return log_.displaced(); }
   [[nodiscard]] UnsentValues& unsent() { return log_.unsent(); }
   [[nodiscard]] StubLedger& stubs() { return ledger_; }
   [[nodiscard]] const StubLedger& stubs() const { return ledger_; }

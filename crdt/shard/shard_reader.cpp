@@ -8,8 +8,6 @@
 namespace geolru::crdt {
 namespace {
 
-/// Approximate size of a record on the wire without its key and value. Keeps frames near their target size.
-constexpr std::size_t record_overhead_bytes = 32;
 /// Number of slots that a scan lists at once. If the output fills up midway, the next call lists the rest
 /// again.
 constexpr std::size_t slots_per_step = 64;
@@ -20,7 +18,7 @@ constexpr std::size_t bytes_per_event_searched = 256;
 
 void append(Outgoing&& record, std::size_t& bytes, std::vector<Outgoing>& out) {
   const BlockRef& block = record.block;
-  std::size_t size = record_overhead_bytes;
+  std::size_t size = limits::record_overhead_bytes;
   if (block && !is_large(*block)) size += block->content().size() + block->attributes().bytes().size();
   bytes -= std::min(bytes, size);
   out.push_back(std::move(record));
@@ -78,6 +76,32 @@ bool is_last_before(const Shard& shard, const Known& known, std::uint64_t event,
   return true;
 }
 
+/// Returns false if the record belongs to the other lane. Otherwise may reduce it to a stub. `is_others` says
+/// that another writer has replaced this node's write, and `was_erased` that an erase preceded the record.
+bool fit_to_lane(const Lane& lane, std::size_t shard, Outgoing& record, bool is_others, bool was_erased) {
+  if (lane.rules == nullptr) return true;
+  const bool is_bulk = record.block && lane.is_bulk(*record.block);
+  if (!lane.is_early) {
+    // A stub may have been a bulk value when the early lane passed it.
+    const bool was_early = record.block ? !is_bulk : record.meta.deleted;
+    return !was_early || !lane.behind->has_passed(shard, record.meta.stamp);
+  }
+  if (!is_bulk)
+    return was_erased || (!is_others && !(lane.behind && lane.behind->has_passed(shard, record.meta.stamp)));
+  record.block = {};
+  return was_erased && lane.sends_stubs;
+}
+
+/// Returns whether the early lane has sent the write of this event of the ring, or a newer version.
+bool was_sent_early(const Shard& shard, std::size_t number, std::uint64_t event, const Known& known,
+                    const Lane& lane) {
+  if (lane.behind == nullptr || !lane.behind->has_passed(number, event)) return false;
+  if (shard.ring().at(event).is_erase) return lane.sends_stubs;
+  if (!known.cell || lane.is_bulk(*known.block())) return false;
+  const std::uint64_t last = shard.log().last_event_of(*known.block());
+  return lane.behind->has_passed(number, last) && shard.ring().at(last).who() == Streams::writers;
+}
+
 /// Returns whether every write that the peer lacks is still in the change ring. A resync always scans the
 /// slots, because it must also confirm the values that the peer holds.
 bool can_answer_from_ring(const Shard& shard, const ScanFilter& filter) {
@@ -89,16 +113,38 @@ bool can_answer_from_ring(const Shard& shard, const ScanFilter& filter) {
   return true;
 }
 
-void emit_scanned(const Shard& shard, const ScanFilter& filter, const Meta& meta, const Block* block,
-                  ScanStep& step) {
+/// Skips the events from `event` on that are older than every write which the peer lacks.
+std::uint64_t skip_covered(const Shard& shard, const ScanFilter& filter, std::uint64_t event) {
+  Hlc covered{~std::uint64_t{0}};
+  for (const Origins::Row& row : shard.origins().rows()) {
+    const Hlc watermark = find_stamp(filter.watermarks, row.origin);
+    if (row.newest > watermark) covered = std::min(covered, watermark);
+  }
+  const std::uint64_t head = shard.ring().head();
+  while (event < head && shard.ring().at(event).stamped_by() <= covered) ++event;
+  return event;
+}
+
+/// Returns the record that a scan sends for a slot, if any.
+std::optional<Outgoing> scanned(const Shard& shard, const ScanFilter& filter, const Meta& meta,
+                                const Block* block, const ScanStep& step, bool was_erased = false) {
   const bool is_covered = meta.stamp.hlc <= find_stamp(filter.watermarks, meta.stamp.origin);
-  if (is_covered && meta.as_of > filter.resync_up_to) return;
+  if (is_covered && meta.as_of > filter.resync_up_to) return std::nullopt;
   block = shard.value_to_send(meta, block, step.now);
   const bool is_served = block != nullptr;
   const bool is_unsafe = meta.as_of <= step.unsafe_up_to;
   Outgoing record{meta, BlockRef::share(is_served && !is_covered && !is_unsafe ? block : nullptr)};
   record.is_held = is_served && is_covered && !is_unsafe;
-  append(std::move(record), step.bytes, step.out);
+  const bool is_others = filter.is_replay() && meta.stamp.origin != filter.writer;
+  if (!fit_to_lane(step.lane, step.shard, record, is_others, was_erased)) return std::nullopt;
+  return record;
+}
+
+/// Returns false if the peer was sent the slot already, or if the slot is not part of a replay.
+bool is_selected(const Shard& shard, const ScanFilter& filter, const Slot& slot, std::size_t number) {
+  if (slot.cell && shard.log().last_event_of(*slot.block()) < filter.first_unsent(number)) return false;
+  return !filter.is_replay() || slot.meta.stamp.origin == filter.writer ||
+         shard.log().displaced().may_follow(slot.place, find_stamp(filter.watermarks, filter.writer));
 }
 
 bool scan_changes(const Shard& shard, const ScanFilter& filter, Scan::Visit& visit, ScanStep& step) {
@@ -108,21 +154,28 @@ bool scan_changes(const Shard& shard, const ScanFilter& filter, Scan::Visit& vis
     visit.ring_head = shard.ring().head();
     return false;
   }
+  const auto counts = [&](const ChangeRing::Event& event) {
+    return (!filter.is_replay() || event.who() == Streams::writers) &&
+           (event.is_erase || !visit.seeks_erases);
+  };
   SentPlaces sent;
   for (; visit.event < visit.ring_head; ++visit.event) {
     if (step.bytes == 0 || step.looks == limits::slots_per_hold_max) return false;
     const ChangeRing::Event& event = shard.ring().at(visit.event);
     const Origin origin = shard.origins()[static_cast<std::uint16_t>(event.origin)].origin;
-    if (event.stamped_by() <= find_stamp(filter.watermarks, origin)) continue;
+    if (!counts(event) || event.stamped_by() <= find_stamp(filter.watermarks, origin)) continue;
     ++step.looks;
     const LookupKey key{shard.options().placement.hash_at(event.where()), event.where(), {}};
     const Known known = shard.find(key);
-    if (!known ||
-        !is_last_before(shard, known, visit.event, visit.ring_head, [](const auto&) { return true; }))
+    const bool is_early_erase = step.lane.is_early && event.is_erase;
+    if (!known || (visit.seeks_erases && !known.cell) ||
+        (!is_early_erase && !is_last_before(shard, known, visit.event, visit.ring_head, counts)))
       continue;
-    if (sent.add(event.where())) emit_scanned(shard, filter, shard.meta_of(key, known), known.block(), step);
+    auto record = scanned(shard, filter, shard.meta_of(key, known), known.block(), step, is_early_erase);
+    if (record && sent.add(event.where())) append(*std::move(record), step.bytes, step.out);
   }
-  return true;
+  if (visit.seeks_erases) visit.phase = Scan::Visit::Phase::slots;
+  return !visit.seeks_erases;
 }
 
 bool scan_slots(const Shard& shard, const ScanFilter& filter, Scan::Visit& visit, ScanStep& step) {
@@ -133,7 +186,9 @@ bool scan_slots(const Shard& shard, const ScanFilter& filter, Scan::Visit& visit
     for (const Slot& slot : step.slots) {
       visit.next = slot.place;
       if (step.bytes == 0) return false;
-      emit_scanned(shard, filter, slot.meta, slot.block(), step);
+      if (!is_selected(shard, filter, slot, step.shard)) continue;
+      if (auto record = scanned(shard, filter, slot.meta, slot.block(), step))
+        append(*std::move(record), step.bytes, step.out);
     }
     visit.next = end;
     if (end == Place{}) return true;
@@ -143,8 +198,10 @@ bool scan_slots(const Shard& shard, const ScanFilter& filter, Scan::Visit& visit
 
 }  // namespace
 
-Drained drain(const Shard& shard, std::uint64_t& next, std::uint64_t end, Changes which, std::size_t& bytes,
-              WallMs now, std::vector<Outgoing>& out) {
+Drained drain(const Shard& shard, std::size_t number, RingCursor& cursor, Changes which, const Lane& lane,
+              std::size_t& bytes, WallMs now, std::vector<Outgoing>& out) {
+  std::uint64_t& next = cursor.next[number];
+  const std::uint64_t end = cursor.end[number];
   if (shard.ring().overran(next)) return Drained::lost;
   SentPlaces sent;
   for (; next < end; ++next) {
@@ -164,15 +221,23 @@ Drained drain(const Shard& shard, std::uint64_t& next, std::uint64_t end, Change
     }
     const Meta held = shard.meta_of(key, known);
     if (may_have_gone_back(event, shard.origins(), held, known.is_stub())) return Drained::lost;
-    if (!is_last_before(shard, known, next, end,
-                        [&](const auto& last) { return is_wanted(last.who(), which); }))
+    const bool is_early_erase = lane.is_early && event.is_erase;
+    if (!is_early_erase && !is_last_before(shard, known, next, end,
+                                           [&](const auto& last) { return is_wanted(last.who(), which); }))
       continue;
     if (bytes == 0) return Drained::more;
-    if (!sent.add(event.where())) continue;
     const auto is = [&](Provenance which) { return known.cell && known.block()->provenance() == which; };
-    append({held, BlockRef::share(shard.value_to_send(held, known.block(), now)), false,
-            is(Provenance::written), is(Provenance::loaded)},
-           bytes, out);
+    Outgoing record{held, BlockRef::share(shard.value_to_send(held, known.block(), now)), false,
+                    is(Provenance::written), is(Provenance::loaded)};
+    const bool is_others =
+        held.stamp.origin != shard.origins()[static_cast<std::uint16_t>(event.origin)].origin;
+    if (was_sent_early(shard, number, next, known, lane) ||
+        !fit_to_lane(lane, number, record, is_others, is_early_erase)) {
+      bytes -=
+          std::min(bytes, limits::record_overhead_bytes);  // Bounds the work of a call that omits everything.
+    } else if (sent.add(event.where())) {
+      append(std::move(record), bytes, out);
+    }
   }
   return Drained::done;
 }
@@ -220,8 +285,12 @@ bool continue_visit(Shard& shard, Scan& scan, Scan::Visit& visit, ScanStep& step
   if (visit.phase == Phase::waiting) {
     visit.ring_head =
         shard.ring().head();  // Later changes to slots already scanned are streamed from the ring.
-    visit.event = shard.ring().tail();
-    visit.phase = can_answer_from_ring(shard, scan.filter) ? Phase::changes : Phase::slots;
+    const std::uint64_t first = scan.filter.first_unsent(step.shard);
+    const bool is_in_ring = !shard.ring().overran(first) || can_answer_from_ring(shard, scan.filter);
+    visit.seeks_erases = !is_in_ring && step.lane.is_early;
+    visit.phase = is_in_ring || visit.seeks_erases ? Phase::changes : Phase::slots;
+    if (visit.phase == Phase::changes)
+      visit.event = skip_covered(shard, scan.filter, std::max(first, shard.ring().tail()));
   }
   if (visit.phase == Phase::slots && visit.next == Place{}) ++shard.scanned;
   const bool is_finished = visit.phase == Phase::changes ? scan_changes(shard, scan.filter, visit, step)

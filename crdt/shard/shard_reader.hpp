@@ -4,15 +4,15 @@
 
 #include <vector>
 
-#include "crdt/shard/scan.hpp"
+#include "crdt/shard/lane.hpp"
 #include "crdt/shard/shard.hpp"
 #include "crdt/shard/use_order.hpp"
 
 namespace geolru::crdt {
 
-/// Appends the changes from `next` to `end` to `out`; see `EngineStore::drain`.
-Drained drain(const Shard& shard, std::uint64_t& next, std::uint64_t end, Changes which, std::size_t& bytes,
-              WallMs now, std::vector<Outgoing>& out);
+/// Appends the changes of the shard with the index `number` to `out`; see `EngineStore::drain`.
+Drained drain(const Shard& shard, std::size_t number, RingCursor& cursor, Changes which, const Lane& lane,
+              std::size_t& bytes, WallMs now, std::vector<Outgoing>& out);
 
 /// The state of one call of `EngineStore::scan`.
 struct ScanStep {
@@ -20,6 +20,8 @@ struct ScanStep {
   Hlc unsafe_up_to;   ///< Values with a version at or below this time are not sent.
   std::size_t bytes;  ///< Bytes that may still be appended to `out`.
   std::vector<Outgoing>& out;
+  Lane lane;
+  std::size_t shard = 0;      ///< Index of the shard that is being visited.
   std::vector<Slot> slots{};  ///< Scratch space for `Shard::list_slots`.
   std::size_t looks = 0;      ///< Approximate number of slots examined since the lock was taken.
 };

@@ -46,10 +46,12 @@ Visited EngineStore::visited(const Scan& scan) const {
 }
 
 bool EngineStore::scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out,
-                       Hlc unsafe_up_to) {
+                       Hlc unsafe_up_to, const Lane& lane) {
   scan.looks = 0;
-  ScanStep step{.now = clock_.now(wall), .unsafe_up_to = unsafe_up_to, .bytes = bytes, .out = out};
+  ScanStep step{
+      .now = clock_.now(wall), .unsafe_up_to = unsafe_up_to, .bytes = bytes, .out = out, .lane = lane};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
+    step.shard = i;
     for (bool done = false; !done;) {
       if (step.bytes == 0 || scan.looks >= limits::slots_per_turn_max) return false;
       const std::lock_guard lock{shards_[i]->mutex};
@@ -84,10 +86,9 @@ std::uint64_t EngineStore::head(std::size_t shard, bool is_dirty) const {
 }
 
 Drained EngineStore::drain(std::size_t shard, RingCursor& cursor, Changes which, std::size_t& bytes,
-                           std::vector<Outgoing>& out) {
+                           std::vector<Outgoing>& out, const Lane& lane) {
   const std::lock_guard lock{shards_[shard]->mutex};
-  return crdt::drain(*shards_[shard], cursor.next[shard], cursor.end[shard], which, bytes, clock_.last().ms(),
-                     out);
+  return crdt::drain(*shards_[shard], shard, cursor, which, lane, bytes, clock_.last().ms(), out);
 }
 
 void EngineStore::keep_unsent(std::span<const Streamed> streamed) {

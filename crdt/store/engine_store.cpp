@@ -15,10 +15,10 @@ std::size_t bytes_of(const Incoming& in) {
          Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
 }
 
-/// Returns whether a stub has overtaken its value. A full node that repairs a peer sends stubs, while the
-/// writer's stream may still carry the values. If keys are shared, the region may get no other copy.
+/// Returns whether a stub has overtaken its value. The early lane of a late stream sends stubs, and so does a
+/// full node that repairs a peer, while the writer's stream still carries the values.
 bool lacks_value(Shard& shard, const Known& known, WallMs now) {
-  return shard.evictor().shares_keys() && shard.may_revive(known, now) &&
+  return shard.may_revive(known, now) &&
          (known.absence() == Absence::never_came || known.absence() == Absence::doubtful);
 }
 
@@ -98,6 +98,12 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
     const std::weak_ordering order =
         known ? compare(as_incoming(shard.meta_of(key, known), known.block()), in) : std::weak_ordering::less;
     const bool wins = order < 0 || (order == 0 && block && lacks_value(shard, known, now));
+    if (meta.stamp.origin != self() && rules.forwards) {
+      shard.displaced().add(key.place, Hlc::at(now));
+    } else if (meta.stamp.origin != self() && wins && known) {
+      const Stamp held = shard.meta_of(key, known).stamp;
+      if (held.origin == self()) shard.displaced().add(key.place, held.hlc);
+    }
     // An erase that loses against a later one still voids loads. Only a repetition of the held one does not.
     if (is_tag_erase(meta) && (wins || shard.meta_of(key, known).version() != meta.version()))
       note_tag_erase(meta);
@@ -200,6 +206,7 @@ Applied EngineStore::revive(const Incoming& in, const ApplyRules& rules, WallMs 
 
 void EngineStore::forward(KeyHash key_hash) {
   const LockedKey locked{*this, lookup_key(key_hash)};
+  locked.shard.displaced().add(locked.key.place, clock_.last());
   locked.shard.note_change(locked.key, locked.known, Streams::writers);
   note_change(locked.key.place);
 }

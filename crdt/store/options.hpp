@@ -35,6 +35,7 @@ struct StoreOptions {
   std::optional<std::size_t> follower_rows = std::nullopt;
   Ms other_max_ttl{};  ///< The `max_ttl` that other nodes may have during a change; 0: none.
   KeyRules key_rules = {};
+  std::size_t ring_events = 0;  ///< Size of each shard's change ring, a power of two; 0: by capacity.
 
   [[nodiscard]] MaxTtls max_ttls() const { return {max_ttl, other_max_ttl}; }
   /// Returns the longest TTL that a record may have. `max_ttl` limits only this node's own callers.

@@ -34,6 +34,7 @@ std::size_t shards_for(const StoreOptions& options) {
 /// A sixty-fourth of the capacity goes into rings.
 std::size_t ring_events_for(const StoreOptions& options, std::size_t shards) {
   if (!options.replicated) return 0;
+  if (options.ring_events != 0) return options.ring_events;
   const std::size_t events = options.capacity_bytes / 64 / sizeof(ChangeRing::Event) / shards;
   return std::bit_floor(std::clamp(events, limits::ring_events_min, limits::ring_events_max));
 }
