@@ -229,7 +229,10 @@ class Siege {
                       .role = static_cast<Role>(input_.next() % 3),
                       .quarantined = input_.flag(),
                       .begins = number() & 3,
-                      .requests = number() & 3};
+                      .requests = number() & 3,
+                      .replays = input_.flag(),
+                      .cancels = input_.flag(),
+                      .wanted = input_.flag() ? origin() : Origin::none};
       case 1:
         return Records{.stream = number() & 3,
                        .resync = input_.flag(),
@@ -275,7 +278,7 @@ class Siege {
       case 15:
         return handover();
       case 16:
-        return CatchUpNotice{.is_complete = input_.flag()};
+        return CatchUpNotice{.is_complete = input_.flag(), .is_settled = input_.flag()};
       case 17:
         return Candidacy{static_cast<Rank>(input_.next() % 4), number() & 3, number() & 3, hlc(),
                          input_.flag()};

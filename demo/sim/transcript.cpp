@@ -173,6 +173,9 @@ std::string Transcript::describe(const gossip::Digest& d) const {
                                          "nothing, stopped", "a report"};
   std::string text = std::string{"digest, asks "} + asks[static_cast<std::size_t>(d.request)];
   if (!d.resync_up_to.is_zero()) text += " up to " + short_stamp(d.resync_up_to);
+  if (d.replays) text += ", replay";
+  if (d.cancels) text += ", cancels";
+  if (d.wanted != Origin::none) text += " for " + origin(d.wanted);
   if (d.quarantined) text += ", silent";
   if (d.role == gossip::Role::none) text += ", streams nothing";
   if (d.role == gossip::Role::ingress) text += ", wants it passed on";

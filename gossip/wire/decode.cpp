@@ -155,7 +155,10 @@ Digest decode_one(schema::Digest::Reader from) {
           .resume_token = resume_token(from.getResumeToken()),
           .requests = from.getRequests(),
           .testimony = testimony(from.getTestimony()),
-          .absent = absent_regions(from.getAbsent())};
+          .absent = absent_regions(from.getAbsent()),
+          .replays = from.getReplays(),
+          .cancels = from.getCancels(),
+          .wanted = Origin{from.getWanted()}};
 }
 
 Heartbeat decode_one(schema::Heartbeat::Reader from) {
@@ -174,6 +177,10 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .noticed = Hlc{from.getNoticed()},
           .skips_follower = from.getSkipsFollower(),
           .awaits_value = Hlc{from.getAwaitsValue()}};
+}
+
+CatchUpNotice decode_one(schema::CatchUpNotice::Reader from) {
+  return {.is_complete = from.getIsComplete(), .is_settled = from.getIsSettled()};
 }
 
 Acknowledgements decode_one(schema::Acknowledgements::Reader from) {
@@ -397,7 +404,7 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
     case schema::Message::HANDOVER:
       return decode_one(reading.inspect(root.getHandover()), reading);
     case schema::Message::CATCH_UP_NOTICE:
-      return CatchUpNotice{reading.inspect(root.getCatchUpNotice()).getIsComplete()};
+      return decode_one(reading.inspect(root.getCatchUpNotice()));
     case schema::Message::CANDIDACY:
       return decode_one(reading.inspect(root.getCandidacy()));
     case schema::Message::DECIDE_REQUEST:

@@ -276,6 +276,9 @@ Frame encode_one(const Digest& digest) {
     if (!gc_horizons.empty()) to.setGcHorizons(data(gc_horizons));
     to.setResumes(digest.resumes);
     to.setRequests(digest.requests);
+    to.setReplays(digest.replays);
+    to.setCancels(digest.cancels);
+    to.setWanted(static_cast<std::uint64_t>(digest.wanted));
     if (!digest.resume_token.empty()) to.setResumeToken(data(digest.resume_token));
     if (digest.testimony != Testimony{}) fill_testimony(to.initTestimony(), digest.testimony);
     if (digest.absent.empty()) return;
@@ -475,7 +478,10 @@ Frame encode_one(const KeyList& page) {
 }
 
 Frame encode_one(const CatchUpNotice& notice) {
-  return build_packed(&Root::initCatchUpNotice, 0, [&](auto to) { to.setIsComplete(notice.is_complete); });
+  return build_packed(&Root::initCatchUpNotice, 0, [&](auto to) {
+    to.setIsComplete(notice.is_complete);
+    to.setIsSettled(notice.is_settled);
+  });
 }
 
 Frame encode_one(const Candidacy& candidacy) {

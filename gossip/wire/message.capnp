@@ -1,4 +1,4 @@
-# gossip/wire/message.capnp – the wire format of geolru, protocol version 9.
+# gossip/wire/message.capnp – the wire format of geolru, protocol version 10.
 # The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
 # unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
 # Since protocol 7, Records and Fetched may be packed too. Their `bytes` are then omitted from the message, and
@@ -158,6 +158,13 @@ struct Digest {
   requests @11 :UInt32;  # With `stopped` or `begins`: the number of catchUp and resync requests received.
   testimony @12 :Testimony;  # Protocol 6. Omitted if all its fields are zero.
   absent @13 :List(AbsentRegion);  # Protocol 9. At most 64.
+
+  replays @14 :Bool;
+  # Protocol 10. The catch-up that is requested or begins covers only its sender's own writes. With `stopped`:
+  # such a request is declined, because the receiver also lacks the writes of a node that has ended.
+
+  cancels @15 :Bool;    # Protocol 10. Asks the receiver to stop its catch-up, which a neighbour's makes needless.
+  wanted @16 :UInt64;   # Protocol 10. With `push`: an origin of which any lag is worth a push, or 0.
 }
 
 struct AbsentRegion {
@@ -407,8 +414,10 @@ struct KeyList {
 
 struct CatchUpNotice {
   # The sender is taking a large catch-up from another region, so its neighbours postpone theirs.
+  # Since protocol 10, a relay that postpones its request also sends this to the writer.
 
   isComplete @0 :Bool;  # The catch-up has ended. The receiver invites a push from the sender.
+  isSettled @1 :Bool;   # Since protocol 10. The catch-up has run for too long to give way to a new one.
 }
 
 # The remaining messages pass only between neighbours. Their UInt8 fields hold the enumerators of

@@ -34,7 +34,7 @@ using ResumeToken = std::vector<std::byte>;
 
 /// The newest and the oldest protocol version that this node speaks. Any change that an old node could
 /// misread needs a new version.
-inline constexpr std::uint32_t protocol_version = 9;
+inline constexpr std::uint32_t protocol_version = 10;
 inline constexpr std::uint32_t protocol_version_lowest = 5;
 /// The first protocol version in which lease messages (Claim) have sequence numbers and loader results.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
@@ -75,6 +75,9 @@ inline constexpr std::uint32_t protocol_version_of_awaited_values = 9;
 inline constexpr std::uint32_t protocol_version_of_patient_reads = 9;
 /// The first protocol version that puts a key's owners into different zones.
 inline constexpr std::uint32_t protocol_version_of_zones = 9;
+/// The first protocol version with Digest::replays, `cancels` and `wanted`, and in which a value always fills
+/// the stub that has overtaken it.
+inline constexpr std::uint32_t protocol_version_of_replays = 10;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -199,6 +202,13 @@ struct Digest {
   std::uint32_t requests = 0;  ///< With `stopped` or `begins`: number of catch-up requests read so far.
   Testimony testimony = {};
   AbsentRegions absent = {};  ///< A node that starts during a long cut learns of these regions only here.
+  /// The catch-up that is requested or begins is a replay, which covers only its sender's own writes. With
+  /// `stopped`: a replay is declined, because the receiver also lacks the writes of a node that has ended.
+  bool replays = false;
+  bool cancels =
+      false;  ///< The receiver should stop its catch-up, because a neighbour of the sender takes one.
+  Origin wanted =
+      Origin::none;  ///< With `push`: a writer whose stream is absent, so any lag is worth a push.
 };
 
 /// Writes of one stream, which the receiver merges in order.
@@ -440,8 +450,10 @@ using Handover = BasicHandover<crdt::Outgoing>;
 using ReceivedHandover = BasicHandover<crdt::Incoming>;  ///< Keys and values point into the frame.
 
 /// Tells a neighbour that the sender is taking a large catch-up from another region, and will pass it on.
+/// Tells a writer in another region that its relay waits for such a catch-up.
 struct CatchUpNotice {
   bool is_complete = false;  ///< The catch-up has ended, so the receiver should now invite a push.
+  bool is_settled = false;   ///< The catch-up has run for so long that it does not give way to a new one.
 };
 
 using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,

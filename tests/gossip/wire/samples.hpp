@@ -194,6 +194,8 @@ inline std::vector<Message> all() {
       Digest{.known = {Hlc{1}, Hlc{~std::uint64_t{0}}}},
       Digest{},
       Digest{.request = Request::report},
+      Digest{.request = Request::catch_up, .replays = true},
+      Digest{.request = Request::push, .cancels = true, .wanted = origin(7)},
       Digest{.begins = 1, .testimony = {true, 3, Ms{90'000}, {origin(2), origin(9)}, {origin(4)}}},
       Members{.members = {{.origin = origin(3), .stamp = hlc(1), .left = true, .returns = true}}},
       Hello{.max_ttl = Ms{1},
@@ -242,6 +244,7 @@ inline std::vector<Message> all() {
       Handover{.kind = HandoverKind::spare, .records = plain_records(2).records},
       Handover{.kind = HandoverKind::lacks, .marks = {true, false}},
       CatchUpNotice{.is_complete = true},
+      CatchUpNotice{.is_settled = true},
       ListKeys{.id = 3, .position = 1ULL << 50, .count = 100, .prefix = "page:"},
       KeyList{.id = 3, .next = 7, .entries = {{"page:1", Ms{5'000}, 9, true}, {"", Ms{1}, 0, false}}},
       Acknowledgements{.awaited = hlc(79)},
@@ -442,7 +445,7 @@ class Text {
   }
   void add(const Digest& m) {
     line("digest", static_cast<int>(m.request), m.resync_up_to.raw, m.members_hash, static_cast<int>(m.role),
-         m.quarantined, m.begins, m.resumes, m.requests);
+         m.quarantined, m.begins, m.resumes, m.requests, m.replays, m.cancels, n(m.wanted));
     line(m.testimony.is_unconfirmed, m.testimony.revision, m.testimony.witnessed.count());
     for (const Origin run : m.testimony.awaited) line("awaited", n(run));
     for (const Origin run : m.testimony.included) line("included", n(run));
@@ -537,7 +540,7 @@ class Text {
     for (const bool mark : m.marks) line(mark);
     add(m.records);
   }
-  void add(const CatchUpNotice& m) { line("catchUpNotice", m.is_complete); }
+  void add(const CatchUpNotice& m) { line("catchUpNotice", m.is_complete, m.is_settled); }
   void add(const Candidacy& m) {
     line("candidacy", static_cast<int>(m.rank), m.term, m.yields_to, m.after.raw, m.is_joining);
   }
