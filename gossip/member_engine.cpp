@@ -252,6 +252,7 @@ void MemberEngine::on_round(Now now) {
   sessions_.check_timeouts(now);
   incarnation_.check_clock(now);
   replication_.replica.apply_early_watermarks(now);
+  cluster_.inflow.on_round(now);
   replication_.replica.keep_uncovered(now);
   store_.set_applied_before(cluster_.freshness.applied_before(now));
   replication_.backlog.update_acknowledged(now);
@@ -262,8 +263,8 @@ void MemberEngine::on_round(Now now) {
   fetcher_.on_round(now);
   fetch_server_.on_round();
   cluster_.topology.on_tick(now);
-  replication_.catch_up_client.schedule_requests();
-  replication_.catch_up_client.region_source().on_tick(now);
+  replication_.catch_up_client.on_round(now);
+  replication_.invitations.on_round(now);
   if (replication_.restoration.take_released()) replication_.handover_sender.start_over();
   replication_.handover_sender.schedule();
   replication_.handover_receiver.schedule();
@@ -296,7 +297,7 @@ void MemberEngine::on_gossip_round(Now now) {
   if (store_.options().replicated)
     reserve_watch_.on_tick(now, is_ready(now), replication_.backlog.is_peer_absent());
   replication_.auditor.begin_round(now);
-  replication_.catch_up_client.gossip(now);
+  replication_.invitations.gossip(now);
 }
 
 SteadyMs MemberEngine::deadline() const {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "gossip/cluster/cluster_view.hpp"
+#include "gossip/cluster/inflow.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
 #include "gossip/cluster/ownership.hpp"
 #include "gossip/cluster/roster.hpp"
@@ -20,6 +21,7 @@ struct ClusterState {
         ownership{context, membership},
         topology{context, now, watermarks, membership, clock_watch},
         roster{context, watermarks, membership, dialer, clock_watch},
+        inflow{context, watermarks, membership},
         freshness{view.freshness} {}
 
   Dialer dialer;
@@ -30,6 +32,7 @@ struct ClusterState {
   Ownership ownership;
   Topology topology;
   Roster roster;
+  Inflow inflow;
   Freshness& freshness;
 };
 

@@ -1,6 +1,7 @@
 #include "gossip/cluster/ingress.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "gossip/core/random.hpp"
@@ -31,7 +32,12 @@ bool Ingresses::rank(const Membership& membership, Origin self, const std::strin
     if (const auto it = trials_.find(member->origin); it != trials_.end()) trials.insert(*it);
   }
   trials_ = std::move(trials);
-  const auto by_weight = [&](Origin member) { return std::pair{weight(self, member), member}; };
+  std::erase_if(demoted_at_, [&](const auto& row) { return membership.find(row.first) == nullptr; });
+  const auto by_weight = [&](Origin member) {
+    const auto demoted = demoted_at_.find(member);
+    return std::tuple{demoted == demoted_at_.end() ? Ms::max() : SteadyMs{} - demoted->second,
+                      weight(self, member), member};
+  };
   for (auto& [region, ranked] : ranking_) std::ranges::sort(ranked, std::greater{}, by_weight);
   return true;
 }
@@ -43,8 +49,12 @@ void Ingresses::failed(Origin member, SteadyMs now) {
 void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut,
                        const std::function<Standing(Origin)>& standing) {
   std::set<Origin> chosen;
-  for (const auto& [region, ranked] : ranking_) {
-    if (!cut.contains(region)) choose(now, ranked, standing, chosen);
+  for (auto& [region, ranked] : ranking_) {
+    if (cut.contains(region)) continue;
+    const Origin senior = senior_reader(now, ranked, standing);
+    if (senior != Origin::none && standing(senior) == Standing::losing && now >= next_demotion_at_)
+      demote(now, senior, ranked, standing);
+    choose(now, ranked, senior, standing, chosen);
   }
   for (auto it = trials_.begin(); it != trials_.end();) {
     it->second.chosen = chosen.contains(it->first);
@@ -52,7 +62,41 @@ void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut,
   }
 }
 
-void Ingresses::choose(SteadyMs now, const std::vector<Origin>& ranked,
+/// Returns the chosen member that reads and began to do so first, since it has the most of a backlog. If none
+/// reads, returns a member that waits, if any.
+Origin Ingresses::senior_reader(SteadyMs now, const std::vector<Origin>& ranked,
+                                const std::function<Standing(Origin)>& standing) {
+  Origin senior = Origin::none, waiting = Origin::none;
+  for (const Origin member : ranked) {
+    const auto it = trials_.find(member);
+    if (it == trials_.end()) continue;
+    std::optional<SteadyMs>& since = it->second.reads_since;
+    const Standing health = it->second.chosen ? standing(member) : Standing::absent;
+    if (health < Standing::linked) since.reset();
+    if (health == Standing::waiting && waiting == Origin::none) waiting = member;
+    if (health <= Standing::waiting) continue;
+    since = since.value_or(now);
+    if (senior == Origin::none || since < trials_[senior].reads_since) senior = member;
+  }
+  return senior != Origin::none ? senior : waiting;
+}
+
+/// Chooses a successor for the relay, which takes over as soon as it reads.
+void Ingresses::demote(SteadyMs now, Origin relay, std::vector<Origin>& ranked,
+                       const std::function<Standing(Origin)>& standing) {
+  const auto successor = std::ranges::find_if(
+      ranked, [&](Origin member) { return member != relay && standing(member) != Standing::gone; });
+  if (successor == ranked.end()) return;
+  trials_[*successor] = {.chosen = true, .since = now};
+  trials_[relay].reads_since = SteadyMs::max();
+  std::erase(ranked, relay);
+  ranked.push_back(relay);
+  demoted_at_[relay] = now;
+  next_demotion_at_ = now + demotions_apart;
+  ++failovers_;
+}
+
+void Ingresses::choose(SteadyMs now, const std::vector<Origin>& ranked, Origin senior,
                        const std::function<Standing(Origin)>& standing, std::set<Origin>& chosen) {
   // Members that seem dead are normally skipped. If all seem dead, as in a partition, they are tried anyway.
   const bool are_all_gone =
@@ -60,6 +104,7 @@ void Ingresses::choose(SteadyMs now, const std::vector<Origin>& ranked,
   std::size_t count = 0;
   bool awaits_link = false, awaits_ack = false;  // True while a chosen member may still connect or reply.
   bool is_stuck = false;
+  const bool has_backlog = senior != Origin::none && standing(senior) != Standing::sound;
   for (const Origin member : ranked) {
     const auto it = trials_.find(member);
     const bool was_chosen = it != trials_.end() && it->second.chosen;
@@ -68,6 +113,10 @@ void Ingresses::choose(SteadyMs now, const std::vector<Origin>& ranked,
     const bool has_link = health >= Standing::linked;
     if (!has_link && (has_failed || (health == Standing::gone && !are_all_gone))) continue;
     if (!was_chosen && (awaits_ack || (awaits_link && !has_link))) continue;
+    const bool is_behind = health > Standing::linked && health < Standing::sound;
+    if (has_backlog && member != senior &&
+        (!was_chosen || is_behind || (chosen.contains(senior) && !it->second.reads_since)))
+      continue;
     Trial& trial = trials_[member];
     chosen.insert(member);
     if (!was_chosen) {
@@ -77,7 +126,7 @@ void Ingresses::choose(SteadyMs now, const std::vector<Origin>& ranked,
     if (++count == tries_max || health == Standing::sound) break;
     is_stuck = is_stuck || health == Standing::linked;
     if (has_link) {
-      awaits_ack = awaits_ack || now - trial.since < sound_timeout;
+      awaits_ack = awaits_ack || is_behind || now - trial.since < sound_timeout;
     } else {
       awaits_link = awaits_link || now - trial.since < dial_timeout;
     }

@@ -16,10 +16,13 @@ namespace geolru::gossip {
 
 /// The health of this node's stream to a member, from worst to best.
 enum class Standing : std::uint8_t {
-  gone,    ///< The member's clock is wrong, or it has no link and its watermark has long stood still.
-  absent,  ///< The member has no link.
-  linked,  ///< The member has a link, but has not confirmed this node's data in time.
-  sound,   ///< The member acknowledges this node's writes in time.
+  gone,     ///< The member's clock is wrong, or it has no link and its watermark has long stood still.
+  absent,   ///< The member has no link.
+  linked,   ///< The member has a link, but has not confirmed this node's data in time.
+  waiting,  ///< The member requests no stream yet, because its region is taking a large catch-up.
+  losing,   ///< The member is reading a backlog that keeps growing.
+  behind,   ///< The member is reading a backlog.
+  sound,    ///< The member acknowledges this node's writes in time.
 };
 
 class Ingresses {
@@ -34,6 +37,9 @@ class Ingresses {
   /// Chooses the members that relay this node's writes in each region, except the blocked regions in `cut`.
   /// Tries members in rank order until one acknowledges in time, adding the next whenever one times out. Slow
   /// members stay chosen because they may recover, but a region has at most `tries_max` chosen members.
+  ///
+  /// A new relay is sent the backlog again. So a backlog has one relay, which stays for as long as it reads. A
+  /// relay that is losing ground may have a thin link of its own, so it moves to the end of the ranking.
   void choose(SteadyMs now, const std::set<std::string>& cut,
               const std::function<Standing(Origin)>& standing);
 
@@ -49,19 +55,27 @@ class Ingresses {
   static constexpr Ms dial_timeout{1'000};   ///< Time that a candidate has to connect.
   static constexpr Ms sound_timeout{3'000};  ///< Time that a linked candidate has to acknowledge writes.
   static constexpr Ms failed_rest{3'000};    ///< Time for which a member is skipped after failed().
+  static constexpr Ms demotions_apart{60'000};
 
  private:
   struct Trial {
     bool chosen = false;
     SteadyMs since{};
     SteadyMs skipped_until{};
+    std::optional<SteadyMs> reads_since;  // When the chosen member first read on its present link.
   };
-  void choose(SteadyMs now, const std::vector<Origin>& ranked,
+  [[nodiscard]] Origin senior_reader(SteadyMs now, const std::vector<Origin>& ranked,
+                                     const std::function<Standing(Origin)>& standing);
+  void demote(SteadyMs now, Origin relay, std::vector<Origin>& ranked,
+              const std::function<Standing(Origin)>& standing);
+  void choose(SteadyMs now, const std::vector<Origin>& ranked, Origin senior,
               const std::function<Standing(Origin)>& standing, std::set<Origin>& chosen);
 
   std::map<std::string, std::vector<Origin>> ranking_;  // Each region's candidates, best first; never empty.
   std::uint64_t ranked_hash_ = 0;
   std::map<Origin, Trial> trials_;  // Has an entry for each member that is chosen or has failed recently.
+  std::map<Origin, SteadyMs> demoted_at_;
+  SteadyMs next_demotion_at_{};
   std::uint64_t failovers_ = 0, hedges_ = 0;
 };
 

@@ -60,9 +60,14 @@ Standing Topology::standing(Now now, Origin member) const {
   const bool is_scanning = link->streams.out() == Link::Out::scanning &&
                            now.steady - link->activity.taken_at() < timing::acknowledged_within;
   const Hlc acknowledged = link->progress.watermarks().find(store_.self());
-  const bool is_fresh = link->streams.out() == Link::Out::live &&
-                        store_.clock().now(now.wall) - acknowledged.ms() < timing::acknowledged_within;
-  return is_scanning || is_fresh ? Standing::sound : Standing::linked;
+  const bool is_idle = link->streams.out() == Link::Out::idle;
+  const bool is_fresh =
+      !is_idle && store_.clock().now(now.wall) - acknowledged.ms() < timing::acknowledged_within;
+  if (is_fresh || (is_scanning && !link->is_paced())) return Standing::sound;
+  // Lag says nothing against a relay in another region, since a second stream would share the same slow line.
+  if (is_idle) return link->receipts.is_postponing(now.steady) ? Standing::waiting : Standing::linked;
+  if (!link->is_paced() || !(is_scanning || link->receipts.is_reading(now.steady))) return Standing::linked;
+  return link->streams.is_losing() ? Standing::losing : Standing::behind;
 }
 
 bool Topology::wants_link_with(const Member& member) const {

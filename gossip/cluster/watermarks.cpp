@@ -5,6 +5,8 @@
 
 #include <utility>
 
+#include "gossip/core/timing.hpp"
+
 namespace geolru::gossip {
 
 bool Watermarks::advance(Origin origin, Hlc to, SteadyMs now, Ms quiet) {
@@ -55,7 +57,13 @@ std::optional<std::size_t> Watermarks::index_of(Origin origin) const {
 
 Ms Watermarks::stalled_for(Origin origin, SteadyMs now) const {
   const auto index = index_of(origin);
-  return index ? now - rows_[*index].moved_at : Ms::max();
+  if (!index) return Ms::max();
+  const Row& row = rows_[*index];
+  return now < row.streamed_until ? std::min(now - row.moved_at, timing::stream_gap) : now - row.moved_at;
+}
+
+void Watermarks::note_streamed(Origin origin, SteadyMs now) {
+  if (const auto index = index_of(origin)) rows_[*index].streamed_until = now + 2 * timing::round_interval;
 }
 
 template <typename Stays>

@@ -65,7 +65,10 @@ class Watermarks {
   /// Returns the origins that have a watermark. Callers share one snapshot until the set of origins changes.
   [[nodiscard]] std::shared_ptr<const KnownOrigins> known();
 
-  /// Returns the time since the origin's watermark last advanced, or Ms::max() for an unknown origin.
+  /// Called every round while the origin's stream arrives from another region, however late.
+  void note_streamed(Origin origin, SteadyMs now);
+  /// Returns the time since the origin's watermark last advanced, or Ms::max() for an unknown origin. A watermark
+  /// that only waits behind a backlog is never stalled for as long as timing::suspect_after.
   [[nodiscard]] Ms stalled_for(Origin origin, SteadyMs now) const;
 
   [[nodiscard]] std::string_view check() const {
@@ -87,6 +90,7 @@ class Watermarks {
     SteadyMs moved_at{};
     std::uint64_t revision = 0;
     bool was_member = false;
+    SteadyMs streamed_until{};
   };
   [[nodiscard]] std::optional<std::size_t> index_of(Origin origin) const;
   template <typename Stays>

@@ -42,13 +42,18 @@ inline constexpr Ms behind_while_catching_up{60'000};
 inline constexpr Ms catch_up_stall{1'000};  ///< If a catch-up stalls this long, another peer is asked.
 /// If a peer's watermark is this far behind this node's, anti-entropy sends the peer the writes it lacks.
 inline constexpr Ms lag_worth_pushing{3'000};
+/// A healthy stream, even an idle one, neither lags nor falls silent for this long.
+inline constexpr Ms stream_gap{2'000};
+inline constexpr Ms relink_wait{10'000};  ///< After a cut, all writers are expected to link within this time.
+/// A writer whose stream is absent is asked for at this interval, until no peer has had news for `detour_kept`.
+inline constexpr Ms detour_interval{400}, detour_kept{20'000};
 inline constexpr Ms report_wait{1'000};  ///< Timeout for a digest that was requested from a peer.
 /// If a peer stops its stream twice within this time, this node backs off before requesting it again.
 inline constexpr Ms stops_apart{50};
 /// Pause before streaming resumes after the peer has refused a write as too far ahead of its clock.
 inline constexpr Backoff refusal_retry{Ms{100}, Ms{12'800}};
 inline constexpr Backoff request_retry{Ms{200}, Ms{51'200}};  ///< Pause after a failed catch-up or resync.
-/// Longest time that a node postpones a large catch-up because another peer is already sending one.
+/// Longest time that a node postpones a neighbour's large catch-up because another peer is already sending one.
 inline constexpr Ms defer_max{10'000};
 inline constexpr Ms cut_off_wait{2'000};  ///< Wait for the sender of a broken catch-up to reconnect.
 /// Bounds on how long an interrupted resync waits for its peer to reconnect before it is abandoned.

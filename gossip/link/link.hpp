@@ -26,6 +26,15 @@ struct Link {
   [[nodiscard]] const Hello& peer() const { return session.peer(); }
   [[nodiscard]] bool is_near() const { return session.is_near(); }
   [[nodiscard]] bool speaks_receipts() const { return peer().version >= protocol_version_of_receipts; }
+  /// Returns true if receipts pace the whole stream to the peer, and not only its catch-ups.
+  [[nodiscard]] bool is_paced() const { return !is_near() && speaks_receipts(); }
+  [[nodiscard]] bool speaks_replays() const {
+    return !is_near() && peer().version >= protocol_version_of_replays;
+  }
+  /// Returns true if the peer is heard, and streams its writes to this node or is about to.
+  [[nodiscard]] bool is_streaming_in(SteadyMs now) const {
+    return roles.peer_role() != Role::none && now - activity.heard_at() < timing::stream_gap;
+  }
   /// Returns the stamp up to which the peer and its followers have applied the writes of this node.
   [[nodiscard]] Hlc confirmed(Origin self) const {
     return peer().serves ? progress.noticed() : progress.watermarks().find(self);

@@ -102,6 +102,7 @@ class LinkStreams {
   void become_idle() { out_ = Out::idle; }
   void become_scanning() { out_ = Out::scanning; }
   void become_live() { out_ = Out::live; }
+  void set_losing(bool is_losing) { is_losing_ = is_losing; }
 
   void on_requested(bool is_relayed) {
     in_ = In::requested;
@@ -115,6 +116,8 @@ class LinkStreams {
   void on_peer_watermark(Hlc watermark) { peer_watermark_ = std::max(peer_watermark_, watermark); }
 
   [[nodiscard]] Out out() const { return out_; }
+  /// Returns true if the outbound backlog keeps growing, and little of it would have to be sent again.
+  [[nodiscard]] bool is_losing() const { return is_losing_; }
   [[nodiscard]] In in() const { return in_; }
   /// Returns the stream number of the last accepted records or heartbeat.
   [[nodiscard]] std::uint32_t in_stream() const { return in_stream_; }
@@ -127,7 +130,7 @@ class LinkStreams {
  private:
   Out out_ = Out::idle;
   In in_ = In::unrequested;
-  bool is_relay_requested_ = false;
+  bool is_relay_requested_ = false, is_losing_ = false;
   std::uint32_t in_stream_ = 0, announced_stream_ = 0;
   Hlc peer_watermark_;
 };

@@ -62,7 +62,14 @@ class ReceiptWatch {
     if (!waiting_since_) waiting_since_ = now;
     awaited_bytes_ = bytes_out;
   }
-  void on_receipt(std::uint64_t bytes) {
+  /// Called when the peer says that it requests no stream yet, because its region is taking a large catch-up.
+  void on_postponed(SteadyMs now) { postpones_until_ = now + timing::acknowledged_within; }
+  [[nodiscard]] bool is_postponing(SteadyMs now) const { return now < postpones_until_; }
+  [[nodiscard]] bool is_reading(SteadyMs now) const { return now < reads_until_; }
+  /// Called when the peer requests a catch-up, or sends a receipt.
+  void on_reading(SteadyMs now) { reads_until_ = now + timing::acknowledged_within; }
+  void on_receipt(SteadyMs now, std::uint64_t bytes) {
+    on_reading(now);
     if (bytes >= awaited_bytes_) waiting_since_.reset();
   }
   /// Returns when the peer counts as stuck if no receipt arrives. `heard_at` is its last sign of life.
@@ -74,6 +81,14 @@ class ReceiptWatch {
  private:
   std::optional<SteadyMs> waiting_since_;
   std::uint64_t awaited_bytes_ = 0;
+  SteadyMs reads_until_{}, postpones_until_{};
+};
+
+enum class CatchUpKind : std::uint8_t {
+  whole,   ///< The peer has requested the writes of all origins.
+  push,    ///< Anti-entropy sends the writes of all origins unasked.
+  replay,  ///< The peer has requested this node's own writes.
+  refill,  ///< A live stream scans for its own writes, because they have left the change rings.
 };
 
 /// Messages deferred because the send window was full. The entries of `frames` are already encoded. The other
@@ -81,7 +96,7 @@ class ReceiptWatch {
 struct Deferred {
   struct CatchUp {
     Hlc resync_up_to;
-    bool is_push = false;
+    CatchUpKind kind{};
     ResumeToken from;
   };
 

@@ -80,6 +80,7 @@ void Auditor::audit(Now now) {
   std::vector<LinkId> peers;
   for (const Link& link : links_) {
     if (link.is_established() && !link.progress.is_quarantined() &&
+        (link.is_near() || !inflow_.awaits_backlog(now)) &&
         link.window.unsent() < limits::link_window_bytes / 2)
       peers.push_back(link.id);
   }
@@ -190,10 +191,10 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
   if (replica_.is_quarantined() || !outbox_.can_send(link, Priority::data)) return;
   if (versions.answer && std::exchange(states_[link].versions_due, false))
     begin_list(now, link.id, versions.range, versions.parts, false);
-  // Fetch nothing while a catch-up is arriving. The writes that it has yet to deliver would look like a dead
+  // Fetch nothing while a catch-up or a backlog is arriving. The writes that it has yet to deliver would look like a dead
   // node's lost writes, and would be transferred a second time, without rate control.
   const auto sends_catch_up = [&](const Link& each) { return catch_up_client_.is_receiving(each); };
-  if (links_.any_established(sends_catch_up)) return;
+  if (links_.any_established(sends_catch_up) || inflow_.awaits_backlog(now)) return;
   Fetch fetch{.whole = true};
   std::uint64_t orphans = 0;
   for (const crdt::Incoming& record : versions.records) {

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "gossip/cluster/inflow.hpp"
 #include "gossip/link/context.hpp"
 #include "gossip/replication/catch_up_client.hpp"
 #include "gossip/replication/transfers.hpp"
@@ -16,11 +17,12 @@ namespace geolru::gossip {
 
 class Auditor : Component {
  public:
-  Auditor(Context& context, Now now, Replica& replica, const Watermarks& watermarks,
+  Auditor(Context& context, Now now, Replica& replica, const Watermarks& watermarks, const Inflow& inflow,
           const CatchUpClient& catch_up_client, Transfers& transfers)
       : Component{context},
         replica_{replica},
         watermarks_{watermarks},
+        inflow_{inflow},
         catch_up_client_{catch_up_client},
         transfers_{transfers},
         next_audit_at_{now.steady +
@@ -82,6 +84,7 @@ class Auditor : Component {
 
   Replica& replica_;
   const Watermarks& watermarks_;
+  const Inflow& inflow_;
   const CatchUpClient& catch_up_client_;
   Transfers& transfers_;
   SteadyMs next_audit_at_;

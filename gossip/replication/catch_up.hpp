@@ -11,6 +11,7 @@ namespace geolru::gossip {
 struct CatchUp {
   std::uint32_t stream = 0;
   bool resync = false;
+  bool replay = false;       ///< The catch-up covers only the sender's own writes.
   bool relayed = false;      ///< This node has relayed the records to its region.
   Stamps watermarks;         ///< The sender's watermarks when the catch-up first began; adopted at its end.
   Stamps first_gc_horizons;  ///< The sender's initial GC horizons; a resync adopts them as watermarks.

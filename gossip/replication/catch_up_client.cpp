@@ -8,7 +8,12 @@ namespace geolru::gossip {
 void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
   region_source_.on_neighbour_sends(now, link);
   requests_[link].is_of_joiner = link.roles.is_joining();
-  if (!digest.resumes) {
+  if (digest.replays && !digest.resumes) {
+    const Origin writer = link.peer().origin;
+    requests_[link].current = CatchUp{.replay = true,
+                                      .relayed = link.relays(),
+                                      .watermarks = {{writer, link.progress.watermarks().find(writer)}}};
+  } else if (!digest.resumes) {
     requests_[link].current = CatchUp{.resync = resync_.runs_with(link),
                                       .relayed = link.relays(),
                                       .watermarks = link.progress.watermarks().sorted(),
@@ -25,13 +30,45 @@ void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
   requests_[link].current->stream = digest.begins;
   link.streams.on_announced(digest.begins);
   learn_stamps(requests_[link].current->gc_horizons, link.progress.gc_horizons());
+  if (link.streams.in() == Link::In::requested) return;
+  requests_[link].began_at = now.steady;
+  requests_[link].is_for_region = !link.is_near() && !digest.replays && lacks_much(link);
 }
 
 void CatchUpClient::on_records(Now now, const Link& link) {
   if (is_receiving(link)) region_source_.on_neighbour_sends(now, link);
-  if (link.streams.in() != Link::In::requested) return;
+  if (link.streams.in() != Link::In::requested || requests_[link].is_replay) return;
   claim_source(now, link, timing::catch_up_stall);
-  if (requests_[link].is_for_region) region_source_.on_progress(now);
+}
+
+void CatchUpClient::on_round(Now now) {
+  is_due_ = true;
+  region_source_.on_tick(now);
+  for (const auto& [origin, link] : links_.established()) {
+    CatchUpRequest& state = requests_[*link];
+    if (link->is_near() || now.steady - link->activity.heard_at() >= timing::stream_gap) continue;
+    const bool may_tell = link->speaks_replays() && outbox_.can_send(*link, Priority::control);
+    // While this node copies from a neighbour, another relay serves the writer better.
+    const Link* const source = has_other_source(now, *link) ? links_.with(source_.peer) : nullptr;
+    const bool awaits_region = region_source_.is_taken(now) || (source != nullptr && !source->is_near());
+    if (may_tell && state.deferred_at && link->relays() && awaits_region)
+      outbox_.send(*link, CatchUpNotice{});
+    if (!is_receiving(*link) || state.current->replay || state.current->resync) continue;
+    const Ms age = now.steady - state.began_at;
+    state.is_for_region =
+        state.is_for_region || age >= timing::catch_up_stall + 2 * link->clock.least_round_trip();
+    if (!state.is_for_region) continue;
+    const bool is_settled = age >= timing::lag_worth_pushing;
+    claim_source(now, *link, timing::catch_up_stall);
+    if (may_tell && (region_source_.must_give_way(now, is_settled) ||
+                     (source != nullptr && requests_[*source].is_for_region))) {
+      Digest digest = digests_.without_rows(*link, Request::nothing);
+      digest.cancels = true;
+      outbox_.send(*link, digest);
+    } else {
+      region_source_.on_progress(now, is_settled);
+    }
+  }
 }
 
 /// Saves the catch-up of a lost link with its resume token, so that the received part is not sent again.
@@ -47,7 +84,7 @@ void CatchUpClient::keep_catch_up(Now now, Link& link) {
       !state.resumed_from || state.current->resume_token != state.resumed_from->resume_token;
   if (has_moved) {
     state.current->lost_at = now.steady;
-    claim_source(now, link, timing::cut_off_wait);
+    if (!state.current->replay) claim_source(now, link, timing::cut_off_wait);
   }
   cut_off_.insert_or_assign(link.peer().origin, *std::exchange(state.current, std::nullopt));
   if (cut_off_.size() <= limits::catch_ups_kept_max) return;
@@ -75,6 +112,7 @@ void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
   }
   claim_source(now, link, Ms{0});
   if (std::exchange(requests_[link].is_for_region, false)) region_source_.on_complete();
+  requests_[link].is_replay_declined = false;
   has_met_source_ = has_met_source_ || !requests_[link].is_of_joiner;
   ever_caught_up_ = true;
   is_due_ = true;
@@ -85,6 +123,11 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
     return;  // The peer stopped before it saw this node's last request.
   link.streams.on_inbound_ended();
   claim_source(now, link, Ms{0});
+  requests_[link].is_for_region = false;
+  if (digest.replays && std::exchange(requests_[link].is_replay, false)) {
+    requests_[link].is_replay_declined = true;
+    return link.streams.on_announced(0);
+  }
   // Back off if the stream delivered nothing, was a resync, or stopped soon after the previous stream did.
   // The cause probably persists: for example, two clocks disagree, or a relaying peer is so short of memory
   // that it forgets writes before it has forwarded them.
@@ -114,34 +157,20 @@ void CatchUpClient::on_role_changed(Now now, Link& link) {
   } else if (link.streams.in() != Link::In::unrequested) {
     // This node may now have to relay the peer's writes to its region. It stored the earlier writes without
     // relaying them, so it requests a new catch-up.
-    request(now, link, Request::catch_up);
+    request(now, link, Request::catch_up, may_replay(link));
   }
 }
 
-void CatchUpClient::gossip(Now now) {
-  std::vector<Link*> near, far;
-  bool is_served = false;
-  for (Link& link : links_) {
-    if (!link.is_established()) continue;
-    (link.is_near() ? near : far).push_back(&link);
-    is_served = is_served || link.roles.peer_role() != Role::none;
-  }
-  const std::vector<Link*>& peers = near.empty() || (!far.empty() && random_.below(5) == 0) ? far : near;
-  // A digest invites the peer to send the writes that this node lacks. Send none before the first catch-up
-  // has completed, or a second peer would send the whole data set as well.
-  if (peers.empty() || (!ever_caught_up_ && links_.size() > 1 && is_served)) return;
-  Link& link = *peers[random_.below(peers.size())];
-  digests_.send(now, link, wants_no_push(now, link) ? Request::nothing : Request::push);
-}
-
-/// Returns true if this peer should not be invited to send missing writes. Either another peer is already
-/// sending them, or doing so would replace an interrupted catch-up that can still be resumed.
 bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
   if (requests_[link].deferred_at && now.steady - *requests_[link].deferred_at < timing::defer_max)
     return true;
+  const auto is_for_region = [&](const Link& other) {
+    return requests_[other].is_for_region && is_receiving(other);
+  };
+  if (!link.is_near() && (region_source_.is_taken(now) || links_.any_established(is_for_region))) return true;
   // A push from another region is not relayed. After a partition, a relayed catch-up is about to begin.
   const bool is_new = now.steady - link.session.opened_at() < timing::lag_worth_pushing;
-  const bool expects_catch_up = is_new || region_source_.is_taken(now) || has_other_source(now, link);
+  const bool expects_catch_up = is_new || has_other_source(now, link);
   if (!link.is_near() && ever_caught_up_ && expects_catch_up && lacks_much(link)) return true;
   const auto kept = cut_off_.find(link.peer().origin);
   return kept != cut_off_.end() && now.steady - kept->second.lost_at < timing::resync_kept;
@@ -164,9 +193,10 @@ void CatchUpClient::request_if_due(Now now) {
       state.resyncs = 0;
       if (link.roles.peer_role() == Role::none || !is_unrequested) continue;
       if (resync_.awaits(link)) resync_.abandon();  // Other peers have delivered the missed writes.
-      if (now.steady < state.not_before || is_deferred(now, link)) continue;
-      state.deferred_at.reset();
-      request(now, link, Request::catch_up);
+      if (now.steady < state.not_before || (!may_replay(link) && is_deferred(now, link))) continue;
+      // The catch-up that this request has waited for has probably brought the writes of ended writers.
+      if (std::exchange(state.deferred_at, std::nullopt)) state.is_replay_declined = false;
+      request(now, link, Request::catch_up, may_replay(link));
     } else if (resync_.awaits(link) && is_unrequested && !link.progress.is_quarantined() &&
                now.steady >= state.not_before) {
       resync_.resume(now, link);
@@ -244,9 +274,26 @@ bool CatchUpClient::is_resync_due(Now now, const Link& link) {
          now.steady >= std::max(state.not_before, state.no_resync_before);
 }
 
+/// A replay suffices once this node has had the writes of the peer's region. It carries no testimony.
+bool CatchUpClient::may_replay(const Link& link) const {
+  if (!link.speaks_replays() || requests_[link].is_replay_declined || !ever_caught_up_ ||
+      store_.hides_replicas() || restoration_.summary(link).is_unconfirmed)
+    return false;
+  return std::ranges::any_of(membership_.all(), [&](const auto& row) {
+    return row.second.region == link.peer().region && !watermarks_.of(row.first).is_zero();
+  });
+}
+
+/// Returns true if the peer is in another region, and this node lacks many of its writes. Such a peer reports
+/// its watermarks seldom, so the clock decides.
+bool CatchUpClient::is_large(const Link& link) const {
+  const WallMs has_until = std::max(watermarks_.of(link.peer().origin).ms(), link.peer().began);
+  return !link.is_near() && store_.clock().last().ms() - has_until > timing::lag_worth_pushing;
+}
+
 /// Returns true if this peer's catch-up would be large, and would carry writes that other peers also have.
 bool CatchUpClient::lacks_much(const Link& link) const {
-  return !ever_caught_up_ || std::ranges::any_of(watermarks_.all(), [&](const auto& row) {
+  return !ever_caught_up_ || is_large(link) || std::ranges::any_of(watermarks_.all(), [&](const auto& row) {
     const auto& [origin, ours] = row;
     return origin != store_.self() && origin != link.peer().origin &&
            link.progress.watermarks().find(origin).ms() - ours.ms() > timing::lag_worth_pushing;
@@ -254,15 +301,13 @@ bool CatchUpClient::lacks_much(const Link& link) const {
 }
 
 /// Returns true if the request to this peer must wait for another peer's catch-up. A node that has caught up
-/// before waits for a limited time only, because this peer may have writes that the other peer lacks.
+/// before lets a neighbour wait for a limited time only, because it may have writes that the other peer lacks.
 bool CatchUpClient::is_deferred(Now now, const Link& link) {
   const bool awaits_neighbour = !link.is_near() && region_source_.is_taken(now);
   if ((!awaits_neighbour && !has_other_source(now, link)) || !lacks_much(link)) return false;
   std::optional<SteadyMs>& since = requests_[link].deferred_at;
   if (!since) since = now.steady;
-  if (awaits_neighbour && now.steady - std::max(*since, region_source_.taken_at()) < timing::defer_max)
-    return true;
-  return has_other_source(now, link) && (!ever_caught_up_ || now.steady - *since < timing::defer_max);
+  return !link.is_near() || !ever_caught_up_ || now.steady - *since < timing::defer_max;
 }
 
 /// Makes large catch-ups from other peers wait for `span`, in favour of this peer's. A span of zero ends the
@@ -302,12 +347,14 @@ bool CatchUpClient::expects_neighbour(Now now, const Link& peer) const {
   });
 }
 
-void CatchUpClient::request(Now now, Link& link, Request what) {
+void CatchUpClient::request(Now now, Link& link, Request what, bool is_replay) {
   link.streams.on_requested(link.relays());
-  requests_[link].is_for_region =
-      what == Request::catch_up && !link.is_near() && ever_caught_up_ && lacks_much(link);
-  if (requests_[link].is_for_region) region_source_.on_progress(now);
-  claim_source(now, link, timing::catch_up_stall);
+  requests_[link].is_replay = is_replay;
+  requests_[link].began_at = now.steady;
+  requests_[link].is_for_region = what == Request::catch_up && !is_replay && !link.is_near() &&
+                                  (ever_caught_up_ ? lacks_much(link) : is_large(link));
+  if (requests_[link].is_for_region) region_source_.on_progress(now, false);
+  if (!is_replay) claim_source(now, link, timing::catch_up_stall);
   if (auto kept = cut_off_.extract(link.peer().origin); kept && !requests_[link].current)
     requests_[link].current = std::move(kept.mapped());
   send_request(now, link, what);
@@ -324,11 +371,14 @@ void CatchUpClient::send_request(Now now, Link& link, Request what) {
   // Do not resume if this node must now relay the records to its region but did not relay those received so
   // far. The region would never get that first part.
   const bool resumes = state.current && state.current->resync == (what == Request::resync) &&
+                       state.current->replay == state.is_replay &&
                        (state.current->relayed || !link.streams.is_relay_requested());
-  if (!resumes) state.current.reset();
+  // If the peer declines a replay, the next request can still resume an interrupted catch-up of all origins.
+  if (!resumes && !state.is_replay) state.current.reset();
   Digest digest = digests_.without_rows(link, what);
   if (what == Request::resync) digest.resync_up_to = resync_.up_to();
   if (resumes) digest.resume_token = state.current->resume_token;
+  digest.replays = state.is_replay;
   state.resumed_from = state.current;
   ++state.count;
   digests_.complete(now, link, digest);

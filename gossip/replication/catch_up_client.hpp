@@ -14,8 +14,8 @@ namespace geolru::gossip {
 
 /// Each link has at most one request outstanding, and one catch-up under way. A catch-up raises no watermark
 /// before its end. Two rules pace the requests: a request that failed is retried after a back-off, and a large
-/// catch-up is taken from one source at a time, so that the same data does not arrive from every peer. A
-/// resync costs values, so it begins only when no peer is expected to deliver the missed writes.
+/// catch-up is taken from one source at a time, so that the same data does not arrive from every peer. The
+/// replays of different writers do not overlap, so they run side by side. A resync costs values, so it begins only when no peer is expected to deliver the missed writes.
 class CatchUpClient : Component {
  public:
   CatchUpClient(Context& context, Digests& digests, Replica& replica, const Watermarks& watermarks,
@@ -33,13 +33,15 @@ class CatchUpClient : Component {
   void schedule_requests() { is_due_ = true; }
   /// Sends the requests for catch-ups and resyncs that are allowed now, if schedule_requests() was called.
   void request_if_due(Now now);
-  void request(Now now, Link& link, Request what);
   /// Sends the request that was deferred because the send window was full.
   void request_again(Now now, Link& link);
   /// Returns true once any catch-up has completed since the store was last emptied.
   [[nodiscard]] bool ever_caught_up() const { return ever_caught_up_; }
-  /// Called every gossip round. Sends a random peer this node's digest, which invites an anti-entropy push.
-  void gossip(Now now);
+  /// Called every round. Coordinates the large catch-ups from other regions with the neighbours.
+  void on_round(Now now);
+  /// Returns true if this peer should not be invited to send missing writes. Either another peer is already
+  /// sending them, or doing so would replace an interrupted catch-up that can still be resumed.
+  [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
   [[nodiscard]] RegionSource& region_source() { return region_source_; }
 
   // -- The catch-up under way ------------------------------------------------------------------------
@@ -86,11 +88,14 @@ class CatchUpClient : Component {
 
  private:
   struct CatchUpRequest {
-    std::uint32_t count = 0;               // Number of requests sent.
-    SteadyMs not_before{};                 // Earliest time of the next request.
-    bool is_of_joiner = false;             // The peer was joining when it began the current catch-up.
-    SteadyMs no_resync_before{};           // Earliest time of a new resync.
-    SteadyMs stopped_at{};                 // When the peer last stopped a stream.
+    std::uint32_t count = 0;  // Number of requests sent.
+    SteadyMs not_before{};    // Earliest time of the next request.
+    bool is_replay = false;   // The last request was for the peer's own writes only.
+    bool is_replay_declined = false;
+    SteadyMs began_at{};          // When the current catch-up was requested, or began if it is a push.
+    bool is_of_joiner = false;    // The peer was joining when it began the current catch-up.
+    SteadyMs no_resync_before{};  // Earliest time of a new resync.
+    SteadyMs stopped_at{};        // When the peer last stopped a stream.
     std::optional<SteadyMs> behind_since;  // Since when this node may lack writes that the peer dropped.
     bool has_asked_other = false;          // Another peer was asked for the writes that this peer dropped.
     unsigned resyncs = 0;                  // Number of resyncs with this peer since this node last kept up.
@@ -107,7 +112,9 @@ class CatchUpClient : Component {
   };
 
   void exchange_testimony(Now now, Link& link);
-  [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
+  [[nodiscard]] bool may_replay(const Link& link) const;
+  [[nodiscard]] bool is_large(const Link& link) const;
+  void request(Now now, Link& link, Request what, bool is_replay = false);
   void ask_other_peer(Now now, const Link& forgetful);
   [[nodiscard]] bool is_resync_due(Now now, const Link& link);
   [[nodiscard]] Ms patience_with(Now now, const Link& forgetful) const;

@@ -1,74 +1,73 @@
-// gossip/replication/catch_up_window.hpp – paces a catch-up by the peer's receipts.
-// Not thread-safe: the engine serialises all calls.
+// gossip/replication/catch_up_window.hpp – paces catch-ups, and all streams between regions, by the peer's
+// receipts. Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include <algorithm>
 #include <deque>
 
 #include "gossip/core/timing.hpp"
+#include "gossip/core/types.hpp"
 
 namespace geolru::gossip {
 
-/// Limits how many bytes of a catch-up may be sent but not yet read by the peer. Otherwise socket buffers
-/// could hold seconds of bulk data, and new writes would wait behind it. The limit is delivery rate ×
-/// (shortest round trip + `queue_time`), so a new write waits about `queue_time` at any bandwidth (compare
-/// BBR, Cardwell et al. 2016).
+/// Limits how many bytes of records may be sent but not yet read by the peer. Otherwise socket buffers could
+/// hold seconds of bulk data, and erases would wait behind it. The limit is delivery rate × (shortest round
+/// trip + `queue_time`), so an erase waits about `queue_time` at any bandwidth (compare BBR, Cardwell et al.
+/// 2016). Early changes may always use two thirds of the window, and the rest of the stream one third.
 class CatchUpWindow {
  public:
   static constexpr Ms queue_time{250};
+  enum class For : std::uint8_t { stream, early };
 
-  [[nodiscard]] bool is_open() const { return in_flight_ < size_ && frames_.size() < frames_max; }
-  /// Returns the next frame's size, which is smaller on a slow link because live changes wait behind a frame.
-  [[nodiscard]] std::size_t frame_bytes() const {
-    // The first frame is small, so that its receipt measures the round trip and not the bandwidth.
-    if (delivered_.bytes == 0) return size_min / 4;
-    // Limits a frame to a quarter of the window, because the last frame sent may overshoot the window.
-    return std::min(size_ / 4, limits::records_frame_bytes_target);
+  [[nodiscard]] bool is_open(Now now, For use = For::stream) const;
+  /// Returns the next frame's size, which is smaller on a slow link because erases wait behind a frame.
+  [[nodiscard]] std::size_t frame_bytes() const;
+  /// Called before a transfer that probably shares a congested line.
+  void start_slowly() { size_ = std::min(size_, 4 * size_min); }
+
+  void on_sent(std::size_t bytes, For use = For::stream) {
+    unasked_.bytes += bytes;
+    unasked_.early_bytes += use == For::early ? bytes : 0;
   }
-
-  /// Called for a frame of the catch-up that occupies the bytes from `begin` to `end` of the link.
-  void on_sent(SteadyMs now, std::uint64_t begin, std::uint64_t end) {
-    if (frames_.empty()) delivered_ = {begin, now};
-    frames_.push_back({.begin = begin, .end = end, .sent_at = now, .delivered = delivered_});
-    in_flight_ += end - begin;
-  }
-
+  /// Returns true if enough was sent since the last request for a receipt to make another.
+  [[nodiscard]] bool needs_receipt(SteadyMs now) const;
+  /// Called when the peer was asked for a receipt for the link's bytes up to `end`.
+  void on_receipt_requested(Now now, std::uint64_t end);
   /// Called when the peer reports that it has read `bytes` of the link.
-  void on_receipt(SteadyMs now, std::uint64_t bytes) {
-    for (; !frames_.empty() && frames_.front().end <= bytes; frames_.pop_front()) {
-      const Sent& frame = frames_.front();
-      in_flight_ -= frame.end - frame.begin;
-      delivered_ = {frame.end, now};
-      shortest_ = std::min(shortest_, now - frame.sent_at);
-      const Ms elapsed = std::max(now - frame.delivered.at, Ms{1});
-      const std::size_t target =
-          (frame.end - frame.delivered.bytes) * (shortest_ + queue_time).count() / elapsed.count();
-      // The window at most doubles in a round trip, since a short burst says little about the bandwidth.
-      size_ = std::clamp<std::size_t>(std::min<std::size_t>(target, size_ + frame.end - frame.begin),
-                                      size_min, size_max);
-    }
-  }
+  void on_receipt(SteadyMs now, std::uint64_t bytes);
 
  private:
-  static constexpr std::size_t size_min = 16 * 1024;
+  static constexpr std::size_t frame_bytes_min = 4 * 1024;
+  static constexpr std::size_t size_min = 2 * frame_bytes_min;
+  static constexpr std::size_t size_initial = 2 * limits::records_frame_bytes_target;
   static constexpr std::size_t size_max = 64 * 1024 * 1024;
-  static constexpr std::size_t frames_max = 1024;
+  static constexpr std::size_t requests_max = 2048;
 
   struct Progress {
     std::uint64_t bytes = 0;
     SteadyMs at{};
   };
+  /// The records between two requests for a receipt.
   struct Sent {
-    std::uint64_t begin = 0, end = 0;
+    std::size_t bytes = 0, early_bytes = 0;
+    std::uint64_t end = 0;
     SteadyMs sent_at{};
-    Progress delivered;  // The peer's progress when the frame was sent.
+    Progress delivered;     // The peer's progress at that time.
+    bool is_probe = false;  // The queue had drained, so the receipt measures the path alone.
   };
 
-  std::deque<Sent> frames_;  // Frames without a receipt, oldest first.
+  [[nodiscard]] bool must_drain(Now now) const;
+  void resize(SteadyMs now, const Sent& sent);
+
+  std::deque<Sent> awaited_;  // Oldest first.
+  Sent unasked_;
   Progress delivered_;
-  std::size_t in_flight_ = 0;
-  std::size_t size_ = 2 * limits::records_frame_bytes_target;
+  std::size_t in_flight_ = 0, early_in_flight_ = 0;  // Invariant: the sums over `awaited_`.
+  std::size_t size_ = size_initial;
   Ms shortest_ = timing::round_trip_max;
+  bool has_queue_ = false;   // The last receipt took clearly longer than `shortest_`.
+  std::int64_t period_ = 0;  // The probing period of the last request.
+  SteadyMs requested_at_{};
+  SteadyMs filled_at_{};  // When at least half of the window was last in use.
 };
 
 }  // namespace geolru::gossip

@@ -22,6 +22,8 @@ void PushHistory::on_refused(const Link& link) {
   if (const auto it = delivered_.find(link.peer().origin); it != delivered_.end()) it->second.orphans.clear();
   in_flight_[link].orphans.clear();
   in_flight_[link].pushed.clear();
+  in_flight_[link].heads.clear();
+  sent_before_[link].clear();
 }
 
 void PushHistory::on_pong(Now now, const Link& link, SteadyMs sent_at) {
@@ -32,6 +34,7 @@ void PushHistory::on_pong(Now now, const Link& link, SteadyMs sent_at) {
   // millisecond as the one that ended the catch-up, this echo does not prove that the end has arrived.
   if (sent.shares_ping && sent_at == *sent.ended_at) return;
   InFlight confirmed = std::exchange(sent, {});
+  sent_before_[link] = std::move(confirmed.heads);
   if (confirmed.orphans.empty() && confirmed.pushed.empty()) return;
   evict_to_fit();
   Delivered& delivered = delivered_[link.peer().origin];

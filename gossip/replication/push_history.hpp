@@ -29,6 +29,10 @@ class PushHistory {
   /// Called when a catch-up begins. `orphans` summarises the last writes of dead nodes that it will deliver.
   /// If it is an anti-entropy push, it also delivers each origin's writes up to the stamp in `pushed`.
   void on_begin(const Link& link, Orphans orphans, Stamps pushed, bool is_push);
+  /// Called when a push has scanned the store, and so has sent every change before the events `heads`.
+  void on_scanned(const Link& link, const std::vector<std::uint64_t>& heads) {
+    in_flight_[link].heads = heads;
+  }
   /// Called just before the last heartbeat of the catch-up is sent.
   void on_end_sent(Now now, const Link& link);
   /// Called when the stream is stopped. Forgets an unfinished catch-up, as the peer will never confirm it.
@@ -45,12 +49,18 @@ class PushHistory {
   [[nodiscard]] bool has_sent(const Link& link, Origin origin, const crdt::OrphanSummary& summary) const;
   /// Returns the writes that the peer has confirmed beyond its own watermarks, or null if there is no entry.
   [[nodiscard]] const Delivered* delivered_to(const Link& link);
+  /// Returns the `heads` of the last push that the peer has confirmed on this link, if any. A long push also
+  /// sends writes above the watermarks that it promises, which the next push must not repeat.
+  [[nodiscard]] const std::vector<std::uint64_t>& sent_before(const Link& link) const {
+    return sent_before_[link];
+  }
 
  private:
   /// The last catch-up on a link, until the peer confirms it.
   struct InFlight {
     Orphans orphans;
     Stamps pushed;
+    std::vector<std::uint64_t> heads = {};
     bool is_push = false;
     std::optional<SteadyMs> ended_at{};  // When the last heartbeat was sent.
     bool shares_ping = false;            // An earlier heartbeat was sent in the same millisecond.
@@ -60,6 +70,7 @@ class PushHistory {
 
   Links& links_;
   PerLink<InFlight> in_flight_{links_};
+  PerLink<std::vector<std::uint64_t>> sent_before_{links_};
   std::map<Origin, Delivered> delivered_;
 };
 

@@ -27,17 +27,16 @@ Verdict Receiver::on_digest(Now now, Link& link, const Digest& digest) {
   if (digest.begins != 0) catch_up_client_.on_begin(now, link, digest);
   if (digest.request != Request::report) sender_.on_report(now, link);
   if (digest.members_hash != cluster_.membership.hash()) cluster_.roster.send_members(now, link);
+  if (digest.cancels) sender_.cancel_scan(now, link);
   switch (digest.request) {
     case Request::nothing:
       break;
     case Request::push:
-      sender_.consider_push(now, link);
+      sender_.consider_push(now, link, digest.wanted);
       break;
     case Request::catch_up:
-      sender_.on_catch_up_request(now, link, {}, digest.resume_token);
-      break;
     case Request::resync:
-      sender_.on_catch_up_request(now, link, digest.resync_up_to, digest.resume_token);
+      sender_.on_catch_up_request(now, link, digest);
       break;
     case Request::stopped:
       catch_up_client_.on_stopped(now, link, digest);

@@ -2,10 +2,18 @@
 
 namespace geolru::gossip {
 
-void RegionSource::on_progress(Now now) {
+void RegionSource::on_progress(Now now, bool is_settled) {
   if (now.steady < next_notice_at_) return;
   next_notice_at_ = now.steady + timing::round_interval;
-  tell_neighbours({});
+  tell_neighbours({.is_settled = is_settled});
+}
+
+bool RegionSource::must_give_way(Now now, bool is_settled) const {
+  return std::ranges::any_of(sources_, [&](const auto& row) {
+    const auto& [origin, source] = row;
+    return now.steady < source.runs_until &&
+           (source.is_settled != is_settled ? source.is_settled : origin < store_.self());
+  });
 }
 
 /// A notice that does not fit into the send window is dropped. At worst, a write then crosses once more.
@@ -16,11 +24,11 @@ void RegionSource::tell_neighbours(const CatchUpNotice& notice) {
 }
 
 void RegionSource::on_notice(Now now, Link& link, const CatchUpNotice& notice) {
-  if (!link.is_near()) return;
+  if (!link.is_near()) return link.receipts.on_postponed(now.steady);
   if (!is_taken(now)) sources_.clear();
-  if (sources_.size() < limits::catch_ups_kept_max && sources_.insert(link.peer().origin).second)
-    taken_at_ = now.steady;
   taken_until_ = now.steady + timing::catch_up_stall;
+  if (sources_.size() < limits::catch_ups_kept_max)
+    sources_[link.peer().origin] = {notice.is_complete ? now.steady : taken_until_, notice.is_settled};
   if (!notice.is_complete) return;
   invited_ = link.id;
   on_tick(now);

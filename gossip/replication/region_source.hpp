@@ -1,13 +1,12 @@
 // gossip/replication/region_source.hpp – lets one member take a large catch-up from another region for all
 // its neighbours. Not thread-safe: the engine serialises all calls.
 //
-// After a partition, every remote writer reconnects to its own ingress, and each of those ingresses lacks the
-// writes of all the writers. If each requested a catch-up, every missed write would cross into the region
-// once for each writer. So a member that takes such a catch-up tells its neighbours, which postpone theirs.
-// At its end they invite a push from that member, which leaves little for their own catch-ups to send.
+// Every remote writer has its own ingress. If replays do not suffice, because the region is empty or a writer has
+// ended, each ingress would request the writes of all writers. So a member that takes such a catch-up tells its
+// neighbours, which postpone theirs. At its end they invite a push from that member, and then need only replays.
 #pragma once
 
-#include <set>
+#include <map>
 
 #include "gossip/link/context.hpp"
 #include "gossip/replication/digests.hpp"
@@ -19,7 +18,7 @@ class RegionSource : Component {
   RegionSource(Context& context, Digests& digests) : Component{context}, digests_{digests} {}
 
   /// Called when this node requests a large catch-up from another region, and whenever it receives a part.
-  void on_progress(Now now);
+  void on_progress(Now now, bool is_settled);
   /// Called when that catch-up is complete.
   void on_complete() { tell_neighbours({.is_complete = true}); }
 
@@ -31,16 +30,22 @@ class RegionSource : Component {
 
   /// Returns true while a neighbour takes a large catch-up from another region, or passes it on.
   [[nodiscard]] bool is_taken(Now now) const { return now.steady < taken_until_; }
-  /// Returns when the last of these neighbours began. A node that has waited long for it may try as well.
-  [[nodiscard]] SteadyMs taken_at() const { return taken_at_; }
+  /// Returns true if a neighbour's catch-up goes before this node's. A settled one wins, and else the lower origin.
+  [[nodiscard]] bool must_give_way(Now now, bool is_settled) const;
 
  private:
+  struct Source {
+    SteadyMs runs_until{};
+    bool is_settled = false;
+  };
+
   void tell_neighbours(const CatchUpNotice& notice);
 
   Digests& digests_;
   SteadyMs next_notice_at_{};
-  std::set<Origin> sources_;  // The neighbours that have sent a notice since is_taken() was last false.
-  SteadyMs taken_at_{}, taken_until_{};
+  // The neighbours that have sent a notice since is_taken() was last false.
+  std::map<Origin, Source> sources_;
+  SteadyMs taken_until_{};
   LinkId invited_{};  // The link to a neighbour that has completed its catch-up, until its push begins.
 };
 

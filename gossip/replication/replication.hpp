@@ -6,6 +6,7 @@
 #include "gossip/replication/backlog.hpp"
 #include "gossip/replication/handover_receiver.hpp"
 #include "gossip/replication/handover_sender.hpp"
+#include "gossip/replication/invitations.hpp"
 #include "gossip/replication/receiver.hpp"
 #include "gossip/replication/spare_keeper.hpp"
 #include "gossip/replication/spare_sender.hpp"
@@ -25,8 +26,9 @@ struct Replication {
         backlog{context, now, cluster, digests, sender},
         catch_up_client{context, digests,    replica, cluster.watermarks, cluster.membership,
                         sender,  restoration},
+        invitations{context, cluster, digests, catch_up_client},
         receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},
-        auditor{context, now, replica, cluster.watermarks, catch_up_client, transfers},
+        auditor{context, now, replica, cluster.watermarks, cluster.inflow, catch_up_client, transfers},
         handover_sender{context, replica, cluster.ownership},
         handover_receiver{context, cluster, replica, catch_up_client, transfers},
         spare_sender{context, replica, cluster.ownership},
@@ -39,6 +41,7 @@ struct Replication {
   Sender sender;
   Backlog backlog;
   CatchUpClient catch_up_client;
+  Invitations invitations;
   Receiver receiver;
   Auditor auditor;
   HandoverSender handover_sender;

@@ -8,8 +8,17 @@
 #include "gossip/wire/withhold.hpp"
 
 namespace geolru::gossip {
+namespace {
+
+crdt::Changes changes_for(const Link& link) {
+  return link.is_near() ? crdt::Changes::own_and_relayed : crdt::Changes::own;
+}
+
+}  // namespace
 
 void Sender::end_stream(Link& link) {
+  if (link.streams.out() == Link::Out::live && !streams_[link].sends_early)
+    restart_early(link, streams_[link].cursor.next);
   abandon_scan(link);
   link.streams.become_idle();
   streams_[link].held.clear();
@@ -19,6 +28,8 @@ void Sender::end_stream(Link& link) {
   heartbeats_[link].round_due = false;
 }
 
+/// Stops streaming changes. A catch-up's final heartbeat may still be queued behind records that are too far
+/// ahead of the peer's clock. That heartbeat is still sent, since the peer may need it to end a resync.
 void Sender::end_live(Link& link) {
   if (!streams_[link].pending || !streams_[link].pending->heartbeat.complete) return end_stream(link);
   link.streams.become_idle();
@@ -32,10 +43,11 @@ void Sender::stop_stream(Now now, Link& link) {
   send_stopped(now, link);
 }
 
-void Sender::send_stopped(Now now, Link& link) {
+void Sender::send_stopped(Now now, Link& link, bool declines_replay) {
   if (!outbox_.can_send(link, Priority::control)) return Digests::defer(link, Request::stopped);
   Digest digest = digests_.without_rows(link, Request::stopped);
   digest.requests = streams_[link].requests;
+  digest.replays = declines_replay;
   digests_.complete(now, link, digest);
 }
 
@@ -55,12 +67,13 @@ void Sender::on_refused(Now now, Link& link, const Refused& refused) {
 }
 
 void Sender::on_receipt(Now now, Link& link, const Receipt& receipt) {
-  link.receipts.on_receipt(receipt.bytes);
-  scans_[link].window.on_receipt(now.steady, receipt.bytes);
-  if (link.streams.out() == Link::Out::scanning) pump(now, link);
+  link.receipts.on_receipt(now.steady, receipt.bytes);
+  streams_[link].window.on_receipt(now.steady, receipt.bytes);
+  if (link.streams.out() == Link::Out::scanning || link.is_paced()) pump(now, link);
 }
 
 void Sender::on_tick(Now now, Link& link) {
+  watch_backlog(now, link);
   if (streams_[link].resume_at && now.steady >= *streams_[link].resume_at) {
     streams_[link].resume_at.reset();
     stop_stream(now, link);  // The peer then requests a catch-up with a fresh digest.
@@ -80,6 +93,13 @@ bool Sender::relay_if_due(Now now) {
   if (!std::exchange(is_relay_due_, false)) return false;
   pump_all(now);
   return true;
+}
+
+/// Returns true if this turn of the event loop has visited enough slots. Scans and late streams may visit millions
+/// without sending anything, so a timer then continues them.
+bool Sender::is_turn_over() {
+  if (scan_looks_ >= limits::slots_per_turn_max) timers_.now(Timer::pump);
+  return scan_looks_ >= limits::slots_per_turn_max;
 }
 
 void Sender::pump(Now now, Link& link) {
@@ -167,8 +187,7 @@ Frame Sender::encode_records(const Link& link, std::vector<crdt::Outgoing>& reco
   return frame;
 }
 
-/// Sends `records`, but holds back those whose stamps are too far ahead of the peer's clock. If the message
-/// asks for a receipt, its bytes count against the link's CatchUpWindow.
+/// Sends `records`, but holds back those whose stamps are too far ahead of the peer's clock.
 void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header) {
   hold_back(now, link, records);
   if (records.empty()) return;
@@ -176,19 +195,18 @@ void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& reco
   if (!streams_[link].held.empty() || header.resume_token == scans_[link].sent_token)
     header.resume_token.clear();
   if (!header.resume_token.empty()) scans_[link].sent_token = header.resume_token;
-  if (link.streams.out() == Link::Out::scanning && scans_[link].is_push)
+  if (link.streams.out() == Link::Out::scanning && scans_[link].kind == CatchUpKind::push)
     stats_.values_out_by_anti_entropy += values_in(records);
   header.stream = streams_[link].id;
-  const bool is_paced = header.wants_receipt;
+  const bool wants_receipt = header.wants_receipt;
   const Frame frame = encode_records(link, records, std::move(header));
-  if (is_paced)
-    scans_[link].window.on_sent(now.steady, link.activity.bytes_out(),
-                                link.activity.bytes_out() + frame->size());
-  send_frame(now, link, frame, records);
+  send_frame(now, link, frame, records, CatchUpWindow::For::stream, wants_receipt);
   records.clear();
 }
 
-void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records) {
+/// The frame counts against the link's CatchUpWindow if the link is paced, or if the frame `wants_receipt`.
+void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records,
+                        CatchUpWindow::For use, bool wants_receipt) {
   stats_.records_out += records.size();
   stats_.values_out += values_in(records);
   for (const crdt::Outgoing& record : records) {
@@ -198,6 +216,13 @@ void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const
   }
   // Loaded values can be loaded again, and no confirmation waits for them alone.
   outbox_.send(link, frame, std::ranges::all_of(records, &crdt::Outgoing::is_loaded_here));
+  CatchUpWindow& window = streams_[link].window;
+  if (wants_receipt || link.is_paced()) window.on_sent(frame->size(), use);
+  if (wants_receipt || window.needs_receipt(now.steady)) {
+    // Links share the frames of live streams, so the request needs a message of its own.
+    if (!wants_receipt) outbox_.send(link, Records{.early = true, .wants_receipt = true});
+    window.on_receipt_requested(now, link.activity.bytes_out());
+  }
   if (link.roles.role() == Role::ingress && link.speaks_receipts())
     link.receipts.on_records_sent(now.steady, link.activity.bytes_out());
 }
@@ -228,52 +253,57 @@ bool Sender::begin_pass(Link& link) {
 /// Sends the changes of the current pass. Returns true if all of them were sent.
 bool Sender::drain_pass(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
-  const auto changes = link.is_near() ? crdt::Changes::own_and_relayed : crdt::Changes::own;
-  const bool is_unshared = link.relays_neighbour();
+  const bool is_unshared = link.relays_neighbour() || stream.sends_early;
   std::size_t next = 0;
   for (;;) {
     if (!outbox_.can_send(link, Priority::data) || !stream.held.has_space()) return false;
     if (stream.cursor.next == stream.cursor.end) return true;
-    Batch* batch = is_unshared ? nullptr : find_batch(link, changes, next);
+    if ((link.is_paced() && !stream.window.is_open(now)) || (stream.sends_early && is_turn_over()))
+      return false;
+    Batch* batch = is_unshared ? nullptr : find_batch(link, next);
     std::optional<Batch> own;
     if (batch == nullptr) {
-      own = drain_batch(now, link, changes);
+      own = drain_batch(now, link, stream.cursor, stream.sends_early ? stream_lane(link) : crdt::Lane{});
       batch = &*own;
       if (pumps_all_ && !is_unshared && batches_.size() < limits::shared_batches_max)
         batch = &batches_.emplace_back(*std::move(own));
     }
+    if (batch->drained == crdt::Drained::lost) {
+      ++stats_.streams_lost;
+      if (!begin_refill(link)) stop_stream(now, link);
+      return false;
+    }
     stream.cursor = batch->to;
     send_batch(now, link, *batch);
     if (batch->drained == crdt::Drained::done) return true;
-    if (batch->drained == crdt::Drained::more) continue;
-    ++stats_.streams_lost;
-    stop_stream(now, link);
-    return false;
   }
 }
 
 /// Returns a cached batch that begins at the link's cursor, or null. Batches are used in order, so the search
 /// begins at `next`.
-Batch* Sender::find_batch(const Link& link, crdt::Changes which, std::size_t& next) {
+Batch* Sender::find_batch(const Link& link, std::size_t& next) {
   for (; next < batches_.size(); ++next) {
     const Batch& batch = batches_[next];
-    if (batch.which == which && batch.from == streams_[link].cursor) return &batches_[next++];
+    if (batch.which == changes_for(link) && batch.from == streams_[link].cursor) return &batches_[next++];
   }
   return nullptr;
 }
 
-Batch Sender::drain_batch(Now now, Link& link, crdt::Changes which) {
-  Batch batch{.which = which, .from = streams_[link].cursor, .to = streams_[link].cursor};
+Batch Sender::drain_batch(Now now, Link& link, const crdt::RingCursor& from, const crdt::Lane& lane) {
+  Batch batch{.which = changes_for(link), .from = from, .to = from};
   std::vector<crdt::Outgoing>& records = batch.records;
-  std::size_t bytes = limits::records_frame_bytes_target;
+  const std::size_t room =
+      link.is_paced() ? streams_[link].window.frame_bytes() : limits::records_frame_bytes_target;
+  std::size_t bytes = room;
   for (std::size_t shard = 0; shard < store_.shard_count() && batch.drained == crdt::Drained::done; ++shard) {
-    if (!batch.to.finished(shard)) batch.drained = store_.drain(shard, batch.to, which, bytes, records);
+    if (!batch.to.finished(shard))
+      batch.drained = store_.drain(shard, batch.to, batch.which, bytes, records, lane);
   }
+  if (lane.rules != nullptr) scan_looks_ += (room - bytes) / limits::record_overhead_bytes;
   if (link.relays_neighbour()) {
     std::erase_if(records,
                   [&](const crdt::Outgoing& each) { return each.meta.stamp.origin == link.peer().origin; });
   }
-  if (batch.drained == crdt::Drained::lost) records.clear();
   for (const crdt::Outgoing& record : records) batch.newest = std::max(batch.newest, record.meta.stamp.hlc);
   if (link.is_near() && ownership_.owners() && ownership_.is_full() && !ownership_.are_keys_moving(now))
     batch.leave_out_loads(*ownership_.owners());
@@ -312,6 +342,8 @@ void Sender::pump_live(Now now, Link& link) {
       heartbeat_in_turn(
           now, link, Heartbeat{.watermarks = *std::exchange(streams_[link].pass_watermarks, std::nullopt)});
   } while (link.streams.out() == Link::Out::live && begin_pass(link));
+  streams_[link].live_at = now.steady;
+  streams_[link].sends_early = false;
 }
 
 }  // namespace geolru::gossip

@@ -4,6 +4,8 @@
 // A stream to a peer begins with a catch-up, which scans the store for writes above the peer's watermarks
 // (sender_scans.cpp). The stream then goes live and carries every change (sender.cpp). Its heartbeats carry
 // watermarks, which tell the peer up to which stamp it has all writes of an origin (sender_heartbeats.cpp).
+// Urgent changes overtake a stream that is late (sender_early.cpp), and its backlog is sent once
+// (sender_backlog.cpp).
 #pragma once
 
 #include <optional>
@@ -43,10 +45,10 @@ class Sender : Component {
   void on_receipt(Now now, Link& link, const Receipt& receipt);
   /// Ends the stream and tells the peer, which then requests a new catch-up.
   void stop_stream(Now now, Link& link);
-  void send_stopped(Now now, Link& link);
-  /// Stops streaming changes. A catch-up's final heartbeat may still be queued behind records that are too
-  /// far ahead of the peer's clock. That heartbeat is still sent, since the peer may need it to end a resync.
-  void end_live(Link& link);
+  void send_stopped(Now now, Link& link, bool declines_replay = false);
+  /// Called while the peer gets this node's writes through a relay. Stops the stream, but lets a resync, a push
+  /// and a neighbour's catch-up finish.
+  void end_unneeded(Now now, Link& link);
   /// Called when the peer rejects a stamp too far ahead of its clock. Pauses the stream, with back-off.
   void on_refused(Now now, Link& link, const Refused& refused);
   void on_ack(const Link& link) { streams_[link].refusals = 0; }
@@ -72,11 +74,14 @@ class Sender : Component {
   /// Starts sending every write above the peer's watermarks, from `resume_token` on. A non-zero
   /// `resync_up_to` makes the catch-up a resync, which also lists every entry up to that stamp, so that the
   /// peer can drop the unlisted ones.
-  void start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
+  void start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind kind,
                       const ResumeToken& resume_token = {});
   /// Called when the peer's digest invites an anti-entropy push. Starts one if the peer lacks writes.
-  void consider_push(Now now, Link& link);
-  void on_catch_up_request(Now now, Link& link, Hlc resync_up_to, const ResumeToken& resume_token);
+  /// Any lag of the origin `wanted` is worth a push.
+  void consider_push(Now now, Link& link, Origin wanted);
+  void on_catch_up_request(Now now, Link& link, const Digest& request);
+  /// Stops a catch-up to another region, unless it is a resync.
+  void cancel_scan(Now now, Link& link);
 
   // -- Heartbeats ------------------------------------------------------------------------------------
 
@@ -104,29 +109,47 @@ class Sender : Component {
   };
 
   void end_stream(Link& link);
+  void end_live(Link& link);
+  [[nodiscard]] bool is_turn_over();
   void pump_live(Now now, Link& link);
   [[nodiscard]] bool begin_pass(Link& link);
   [[nodiscard]] bool drain_pass(Now now, Link& link);
-  [[nodiscard]] Batch drain_batch(Now now, Link& link, crdt::Changes which);
-  [[nodiscard]] Batch* find_batch(const Link& link, crdt::Changes which, std::size_t& next);
+  [[nodiscard]] Batch drain_batch(Now now, Link& link, const crdt::RingCursor& from, const crdt::Lane& lane);
+  [[nodiscard]] Batch* find_batch(const Link& link, std::size_t& next);
   void send_batch(Now now, Link& link, Batch& batch);
   [[nodiscard]] Frame encode_records(const Link& link, std::vector<crdt::Outgoing>& records, Records header);
   void send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header);
-  void send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records);
+  void send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records,
+                  CatchUpWindow::For use = CatchUpWindow::For::stream, bool wants_receipt = false);
   [[nodiscard]] std::optional<Hlc> admitted_by(Now now, const Link& link) const;
   void hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records);
   void release_held(Now now, Link& link);
 
+  void restart_early(Link& link, const std::vector<std::uint64_t>& next);
   void skip_changes(Link& link);
+  void skip_lost_shard(crdt::EarlyProgress& early);
+  [[nodiscard]] bool has_lanes(const Link& link) const;
+  [[nodiscard]] crdt::Lane early_lane(const Link& link) const;
+  [[nodiscard]] crdt::Lane stream_lane(const Link& link) const;
   void update_early(Now now, Link& link);
   void pump_early(Now now, Link& link);
+  bool drain_early(Now now, Link& link);
+
+  [[nodiscard]] bool lacks_writes_of(const Link& link, Origin origin);
+  [[nodiscard]] bool may_replay(Now now, const Link& link);
+  [[nodiscard]] bool has_backlog_for(const Link& peer) const;
+  [[nodiscard]] bool begin_refill(Link& link);
+  void watch_backlog(Now now, Link& link);
 
   void abandon_scan(Link& link);
+  void prepare_lanes(Link& link, bool is_first_attempt);
+  void scan_early(Now now, Link& link);
   void pump_scan(Now now, Link& link);
   void finish_scan(Now now, Link& link);
   [[nodiscard]] PushHistory::Orphans orphans(Now now) const;
   [[nodiscard]] bool may_lack_unmarked_orphans(Now now, const Link& link) const;
   void leave_out_delivered(const Link& link, Stamps& held_there);
+  [[nodiscard]] bool is_streamed(Now now, const Link& link, Origin origin) const;
   [[nodiscard]] bool takes_push(const Link& link) const;
 
   void acknowledge(Now now, Link& link);
@@ -134,7 +157,7 @@ class Sender : Component {
   void send_round_heartbeat(Now now, Link& link, Stamps watermarks);
   void request_report(Now now, Link& link);
   [[nodiscard]] Hlc unsafe_beyond(const Link& link, Hlc own);
-  [[nodiscard]] Stamps relayed_watermarks() const;
+  [[nodiscard]] Stamps relayed_watermarks(Now now) const;
   [[nodiscard]] bool hold_back_uncovered(Link& link, Stamps& watermarks);
 
   Digests& digests_;
@@ -152,7 +175,7 @@ class Sender : Component {
   bool pump_due_ = false;             // The next pump_all() runs even if the store has not changed.
   std::uint64_t pumped_changes_ = 0;  // The store's total number of changes at the last pump_all().
   std::uint64_t changes_found_ = 0;
-  std::size_t scan_looks_ = 0;  // Slots visited by all scans since the last pump_all() began.
+  std::size_t scan_looks_ = 0;  // Slots visited by scans and late streams since the last pump_all() began.
   bool is_relay_due_ = false;   // Records have arrived that must be relayed.
   PerLink<OutboundStream> streams_{links_};
   PerLink<WatermarkState> heartbeats_{links_};

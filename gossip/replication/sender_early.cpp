@@ -1,9 +1,12 @@
-// gossip/replication/sender_early.cpp – sends live changes to a peer whose stream is not live yet.
+// gossip/replication/sender_early.cpp – sends early changes, which overtake a stream that is late.
 //
-// A catch-up may take minutes, or wait while another node copies its store to the peer. The peer serves reads
-// meanwhile, so it must hear of invalidations. Early changes are best effort: merging is idempotent, the
-// stream sends them again, and no watermark depends on them. So a change that is lost or too far ahead is
-// simply skipped.
+// A catch-up may take minutes, or wait while another node copies its store to the peer, and a live stream to
+// another region may fall behind. The peer serves reads meanwhile, so it must hear of invalidations. A neighbour
+// gets every change early, and another region gets those that crdt::Lane selects.
+//
+// Between regions, early changes are part of a running stream, which then omits them. Otherwise they are best
+// effort: merging is idempotent, the stream sends them again, and no watermark depends on them. In both cases,
+// a change that the early lane loses is left to the stream.
 #include <utility>
 
 #include "gossip/replication/sender.hpp"
@@ -16,50 +19,107 @@ void Sender::on_established(Now now, Link& link) {
   update_early(now, link);
 }
 
-void Sender::skip_changes(Link& link) {
-  OutboundStream& stream = streams_[link];
-  stream.cursor.next.resize(store_.shard_count());
-  for (std::size_t shard = 0; shard < store_.shard_count(); ++shard)
-    stream.cursor.next[shard] = store_.head(shard);
-  stream.cursor.end = stream.cursor.next;
+/// Moves the early lane, and forgets which events it has passed. The events before `next` must exist already.
+void Sender::restart_early(Link& link, const std::vector<std::uint64_t>& next) {
+  crdt::EarlyProgress& early = streams_[link].early;
+  early.cursor.next = early.cursor.end = early.from = next;
+  early.writer = store_.self();
+  early.up_to = streams_[link].early_pass_at = store_.clock().last();
+  early.since.assign(next.size(), early.up_to);
 }
 
-/// Decides whether new writes are sent ahead of the catch-up. That begins only after one gossip round,
-/// because most catch-ups have ended by then, and the writes would be sent twice for nothing.
+void Sender::skip_changes(Link& link) {
+  std::vector<std::uint64_t> heads(store_.shard_count());
+  for (std::size_t shard = 0; shard < heads.size(); ++shard) heads[shard] = store_.head(shard);
+  restart_early(link, heads);
+}
+
+/// Moves the early lane past the changes of the shard in which its pass has stopped. One hot key can overrun
+/// that shard's ring, which must not cost the erases in other shards.
+void Sender::skip_lost_shard(crdt::EarlyProgress& early) {
+  std::size_t shard = 0;
+  while (early.cursor.finished(shard)) ++shard;
+  early.from[shard] = early.cursor.next[shard] = early.cursor.end[shard] = store_.head(shard);
+  early.since[shard] = store_.clock().last();
+}
+
+/// Returns true if the early changes are part of the stream. A resync must itself confirm every value.
+bool Sender::has_lanes(const Link& link) const {
+  const Link::Out out = link.streams.out();
+  return link.is_paced() &&
+         (out == Link::Out::live || (out == Link::Out::scanning && scans_[link].resync_up_to.is_zero()));
+}
+
+crdt::Lane Sender::early_lane(const Link& link) const {
+  if (!link.is_paced()) return {};
+  return {.rules = &store_.options().key_rules, .is_early = true, .sends_stubs = link.speaks_replays()};
+}
+
+crdt::Lane Sender::stream_lane(const Link& link) const {
+  if (!has_lanes(link)) return {};
+  return {.rules = &store_.options().key_rules,
+          .behind = &streams_[link].early,
+          .sends_stubs = link.speaks_replays()};
+}
+
+/// Decides whether changes are sent early. That begins only after one gossip round, because most catch-ups and
+/// bursts have ended by then.
 void Sender::update_early(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
   if (!link.is_established() || !link.speaks_receipts()) return;
-  const bool is_waiting = link.streams.out() != Link::Out::live && link.roles.role() != Role::none;
-  if (!is_waiting) stream.live_at = now.steady;
-  if (!is_waiting && link.streams.out() != Link::Out::live) skip_changes(link);
-  stream.sends_early = is_waiting && (is_leaving_ || now.steady - stream.live_at >= timing::round_interval);
+  const bool is_live = link.streams.out() == Link::Out::live;
+  const bool is_late =
+      is_live ? link.is_paced() && (stream.sends_early || stream.cursor.next != stream.cursor.end)
+              : link.roles.role() != Role::none;
+  if (!is_late) stream.live_at = now.steady;
+  if (!is_late && !is_live) skip_changes(link);
+  if (is_late && is_live && !stream.sends_early) restart_early(link, stream.cursor.next);
+  stream.sends_early = is_late && (is_leaving_ || now.steady - stream.live_at >= timing::round_interval);
   pump_due_ = pump_due_ || stream.sends_early;
 }
 
 void Sender::pump_early(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
-  if (link.streams.out() == Link::Out::live || link.roles.role() == Role::none || stream.resume_at) return;
-  // If new writes alone would fill the send window, they take turns with the catch-up.
-  if (!outbox_.can_send(link, Priority::data) || std::exchange(stream.yields_to_scan, false)) return;
-  for (std::size_t shard = 0; shard < store_.shard_count(); ++shard)
-    stream.cursor.end[shard] = std::max(stream.cursor.end[shard], store_.head(shard));
-  const std::optional<Hlc> admitted = admitted_by(now, link);
-  while (stream.cursor.next != stream.cursor.end) {
-    if (!outbox_.can_send(link, Priority::data)) {
-      stream.yields_to_scan = link.streams.out() == Link::Out::scanning;
-      return;
+  if (link.roles.role() == Role::none || stream.resume_at) return;
+  // If new writes alone would fill the send window, they take turns with the stream.
+  if (!outbox_.can_send(link, Priority::data) || std::exchange(stream.yields_to_stream, false)) return;
+  crdt::RingCursor& cursor = stream.early.cursor;
+  for (std::size_t shard = 0; link.streams.out() == Link::Out::live && shard < cursor.next.size(); ++shard) {
+    cursor.next[shard] = std::max(cursor.next[shard], stream.cursor.next[shard]);
+    cursor.end[shard] = std::max(cursor.end[shard], cursor.next[shard]);
+  }
+  // A pass ends before the next begins, or the first shards could starve the others.
+  if (!drain_early(now, link)) return;
+  stream.early_pass_at = round_.at;
+  for (std::size_t shard = 0; shard < cursor.end.size(); ++shard) cursor.end[shard] = store_.head(shard);
+  drain_early(now, link);
+}
+
+/// Sends the early changes of the current pass. Returns true if all of them were sent.
+bool Sender::drain_early(Now now, Link& link) {
+  using enum CatchUpWindow::For;
+  OutboundStream& out = streams_[link];
+  while (out.early.cursor.next != out.early.cursor.end) {
+    if (!outbox_.can_send(link, Priority::data) || (link.is_paced() && is_turn_over())) {
+      out.yields_to_stream = link.streams.out() != Link::Out::idle;
+      return false;
     }
-    Batch batch =
-        drain_batch(now, link, link.is_near() ? crdt::Changes::own_and_relayed : crdt::Changes::own);
-    if (batch.drained == crdt::Drained::lost) return skip_changes(link);
-    stream.cursor = batch.to;
-    if (admitted)
+    if (link.is_paced() && (!out.window.is_open(now, early) || !out.held.has_space())) return false;
+    Batch batch = drain_batch(now, link, out.early.cursor, early_lane(link));
+    out.early.cursor = batch.to;
+    if (batch.drained == crdt::Drained::lost) skip_lost_shard(out.early);
+    if (has_lanes(link)) {
+      hold_back(now, link, batch.records);
+    } else if (const std::optional<Hlc> admitted = admitted_by(now, link)) {
       std::erase_if(batch.records,
                     [&](const crdt::Outgoing& each) { return each.meta.stamp.hlc > *admitted; });
+    }
     if (batch.records.empty()) continue;
-    const Frame frame = outbox_.encode_for(link, Records{.early = true, .records = batch.records});
-    send_frame(now, link, frame, batch.records);
+    send_frame(now, link, encode_records(link, batch.records, {.early = !has_lanes(link)}), batch.records,
+               early);
   }
+  out.early.up_to = out.early_pass_at;
+  return true;
 }
 
 }  // namespace geolru::gossip

@@ -11,7 +11,7 @@ void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
   // The clock ticks before the ring heads are read, so the heads include every write with an earlier stamp.
   round_.at = store_.clock().tick(now.wall);
   ownership_.update_fullness();
-  round_.watermarks = relayed_watermarks();
+  round_.watermarks = relayed_watermarks(now);
   store_.read_heads(round_.heads);
   round_.changes = std::accumulate(round_.heads.begin(), round_.heads.end(), std::uint64_t{0});
   replica_.advance_own_to(now, round_.at);
@@ -20,7 +20,8 @@ void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
     if (audience == Audience::neighbours && !link.is_near()) continue;
     if (!awaited.is_zero() && link.confirmed(store_.self()) >= awaited) continue;
     update_early(now, link);
-    if (link.streams.out() != Link::Out::live || streams_[link].pending) acknowledge(now, link);
+    if (link.streams.out() != Link::Out::live || streams_[link].pending || streams_[link].sends_early)
+      acknowledge(now, link);
     if (link.streams.out() != Link::Out::live) continue;
     const bool has_news = round_.changes != heartbeats_[link].sent_changes;
     const Ms idle_max = link.is_near() ? timing::near_heartbeat_idle : timing::remote_heartbeat_idle;
@@ -59,6 +60,7 @@ void Sender::heartbeat_in_turn(Now now, Link& link, Heartbeat heartbeat) {
 }
 
 void Sender::send_round_heartbeat(Now now, Link& link, Stamps watermarks) {
+  streams_[link].covered = std::max(streams_[link].covered, crdt::find_stamp(watermarks, store_.self()));
   if (hold_back_uncovered(link, watermarks)) request_report(now, link);
   if (!unsafe_beyond(link, crdt::find_stamp(watermarks, store_.self())).is_zero()) {
     ++stats_.closes_withheld;
@@ -97,9 +99,9 @@ void Sender::on_report(Now now, Link& link) {
   if (link.streams.out() == Link::Out::live && is_behind) stop_stream(now, link);
   // If the peer still lacks writes that this node received before it began to relay, send them in a push. Do
   // so only once the previous push is acknowledged, since on a slow link this digest may predate it.
-  Stamps watermarks = relayed_watermarks();
+  Stamps watermarks = relayed_watermarks(now);
   if (link.streams.out() == Link::Out::live && takes_push(link) && hold_back_uncovered(link, watermarks))
-    start_catch_up(now, link, {}, true);
+    start_catch_up(now, link, {}, CatchUpKind::push);
 }
 
 void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
@@ -135,9 +137,13 @@ void Sender::begin_relaying(const Link& from) {
   }
 }
 
-Stamps Sender::relayed_watermarks() const {
+/// Neighbours take each listed writer for one whose stream arrives. So a silent writer is left out, and a writer
+/// whose catch-up has not ended is listed with a watermark of zero.
+Stamps Sender::relayed_watermarks(Now now) const {
   Stamps watermarks;
   for (const Link& link : links_) {
+    if (!link.is_streaming_in(now.steady)) continue;
+    if (link.relays()) crdt::raise_stamp(watermarks, link.peer().origin, Hlc{});
     if (link.streams.in() == Link::In::live && link.streams.is_relay_requested())
       crdt::raise_stamp(watermarks, link.peer().origin,
                         std::min(link.streams.peer_watermark(), watermarks_.of(link.peer().origin)));

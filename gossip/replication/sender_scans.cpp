@@ -10,27 +10,35 @@ namespace geolru::gossip {
 void Sender::abandon_scan(Link& link) {
   if (link.streams.out() != Link::Out::scanning) return;
   scans_[link].scan = {};
+  scans_[link].early_scan.reset();
   link.streams.become_idle();
 }
 
-void Sender::on_catch_up_request(Now now, Link& link, Hlc resync_up_to, const ResumeToken& resume_token) {
+void Sender::on_catch_up_request(Now now, Link& link, const Digest& request) {
   ++streams_[link].requests;
-  start_catch_up(now, link, resync_up_to, false, resume_token);
+  link.receipts.on_reading(now.steady);
+  const Hlc resync_up_to = request.request == Request::resync ? request.resync_up_to : Hlc{};
+  const bool is_replay = request.replays && resync_up_to.is_zero() && link.speaks_replays();
+  start_catch_up(now, link, resync_up_to, is_replay ? CatchUpKind::replay : CatchUpKind::whole,
+                 request.resume_token);
 }
 
-void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
+void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind kind,
                             const ResumeToken& resume_token) {
   CatchUpScan& catch_up = scans_[link];
   if (clock_watch_.is_wrong()) return stop_stream(now, link);
   Outbox::defer(link).catch_up.reset();
   if (!outbox_.can_send(link, Priority::data)) {
-    Outbox::defer(link).catch_up = {.resync_up_to = resync_up_to, .is_push = is_push, .from = resume_token};
+    Outbox::defer(link).catch_up = {.resync_up_to = resync_up_to, .kind = kind, .from = resume_token};
     return;
   }
   end_stream(link);
   Outbox::defer(link).stopped = false;  // Cancel an unsent "stopped": it would end the new stream.
   streams_[link].resume_at.reset();
   ++streams_[link].id;
+  const bool is_push = kind == CatchUpKind::push, is_replay = kind == CatchUpKind::replay;
+  if (is_replay && resume_token.empty() && !may_replay(now, link))
+    return send_stopped(now, link, /*declines_replay=*/true);
   ++stats_.catch_ups;
   if (!resync_up_to.is_zero()) ++stats_.resyncs;
   const crdt::Visited visited = read_resume_token(resume_token, store_.self());
@@ -41,20 +49,21 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
   // skip some, so the watermarks are withheld until the peer reports having the writes.
   heartbeats_[link].relayed_from.clear();
   if (is_resumed) {
-    for (const auto& [origin, watermark] : relayed_watermarks())
-      learn_stamp(heartbeats_[link].relayed_from, origin, watermarks_.of(origin));
+    for (const auto& [origin, writer] : links_.established())
+      if (writer->relays()) learn_stamp(heartbeats_[link].relayed_from, origin, watermarks_.of(origin));
   }
   const Hlc behind = unsafe_up_to(replica_.gc_horizons_above(link), link.progress.watermarks());
-  catch_up.resync_up_to = resync_up_to.is_zero() ? Hlc{} : std::max(resync_up_to, behind);
-  catch_up.is_push = is_push;
-  catch_up.sent_token.clear();
+  catch_up = {.kind = kind, .resync_up_to = resync_up_to.is_zero() ? Hlc{} : std::max(resync_up_to, behind)};
   Stamps held_there = link.progress.watermarks().sorted();
   if (is_push) leave_out_delivered(link, held_there);
   // Record which writes of dead nodes this scan will deliver. Do so before it starts, since it may miss
   // writes that arrive later. A resumed scan skips part of the store, so it is credited with none of them.
-  pushes_.on_begin(link, is_resumed ? PushHistory::Orphans{} : orphans(now),
+  pushes_.on_begin(link, is_resumed || is_replay ? PushHistory::Orphans{} : orphans(now),
                    is_push ? watermarks_.all() : Stamps{}, is_push);
-  catch_up.scan = store_.begin_scan({std::move(held_there), catch_up.resync_up_to}, visited);
+  crdt::ScanFilter filter{std::move(held_there), catch_up.resync_up_to,
+                          is_replay ? store_.self() : Origin::none};
+  if (is_push) filter.sent_before = pushes_.sent_before(link);
+  catch_up.scan = store_.begin_scan(std::move(filter), visited);
   link.streams.become_scanning();
   // Build the digest after begin_scan(): a write forgotten earlier then shows in the digest's GC horizons,
   // and one forgotten later is reported by the scan. Build the digest before pump() starts scanning, so that
@@ -62,6 +71,7 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
   Digest digest = digests_.without_rows(link, Request::nothing);
   digest.begins = streams_[link].id;
   digest.resumes = is_resumed;
+  digest.replays = is_replay;
   digest.requests = streams_[link].requests;
   digests_.complete(now, link, digest);
   if (resync_up_to.is_zero() &&
@@ -70,7 +80,43 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
     stop_stream(now, link);
     return;
   }
+  prepare_lanes(link, resume_token.empty());
   pump(now, link);
+}
+
+/// Called when a catch-up has been announced. The peer may have refused the early changes of earlier streams.
+void Sender::prepare_lanes(Link& link, bool is_first_attempt) {
+  OutboundStream& stream = streams_[link];
+  CatchUpScan& catch_up = scans_[link];
+  stream.covered = link.progress.watermarks().find(store_.self());
+  stream.early.scanned.clear();
+  restart_early(link, stream.early.cursor.next);
+  if (!has_lanes(link) || !is_first_attempt) return;
+  const bool is_replay = catch_up.kind == CatchUpKind::replay;
+  catch_up.promised = is_replay ? Stamps{{store_.self(), watermarks_.of(store_.self())}} : watermarks_.all();
+  const Ms lag = store_.newest(store_.self()).ms() - stream.covered.ms();
+  if (is_replay && !stream.covered.is_zero() && lag > timing::stream_gap) stream.window.start_slowly();
+  // A second scan would not pay for a push, which is mostly short, nor for a peer that has nothing to invalidate.
+  if (catch_up.kind == CatchUpKind::push || (!is_replay && stream.covered.is_zero())) return;
+  catch_up.early_scan = catch_up.scan;
+  skip_changes(link);
+}
+
+/// Sends the next frame of the backlog's early changes.
+void Sender::scan_early(Now now, Link& link) {
+  CatchUpScan& catch_up = scans_[link];
+  OutboundStream& stream = streams_[link];
+  crdt::Lane lane = early_lane(link);
+  lane.behind = &stream.early;
+  std::vector<crdt::Outgoing> records;
+  const bool done =
+      store_.scan(*catch_up.early_scan, stream.window.frame_bytes(), now.wall, records, {}, lane);
+  scan_looks_ += catch_up.early_scan->looks;
+  // This scan cannot resume. Its token has no position, and only makes the next attempt skip it.
+  send_records(now, link, records, {.wants_receipt = !done, .resume_token = {std::byte{0}}});
+  if (!done) return;
+  catch_up.early_scan.reset();
+  learn_stamps(stream.early.scanned, catch_up.promised);
 }
 
 void Sender::pump_scan(Now now, Link& link) {
@@ -80,14 +126,18 @@ void Sender::pump_scan(Now now, Link& link) {
   bool done = false;
   // All scans share one budget of slots per turn of the event loop, and the oldest link uses it first. If all
   // scans advanced evenly, each would take so long that the ring buffers of changes could overflow meanwhile.
-  while (!done && scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&
-         streams_[link].held.has_space() && catch_up.window.is_open()) {
+  while (!done && !is_turn_over() && outbox_.can_send(link, Priority::data) &&
+         streams_[link].held.has_space() && streams_[link].window.is_open(now)) {
+    if (catch_up.early_scan) {
+      scan_early(now, link);
+      continue;
+    }
     // This node may have missed overwrites whose stubs are gone, so its values up to `unsafe` may be stale. A
     // resync must not confirm them, or the peer would keep them too.
     const Hlc unsafe = resyncing ? replica_.unsafe_up_to(replica_.gc_horizons()) : Hlc{};
     const std::size_t bytes =
-        link.speaks_receipts() ? catch_up.window.frame_bytes() : limits::records_frame_bytes_target;
-    done = store_.scan(catch_up.scan, bytes, now.wall, records, unsafe);
+        link.speaks_receipts() ? streams_[link].window.frame_bytes() : limits::records_frame_bytes_target;
+    done = store_.scan(catch_up.scan, bytes, now.wall, records, unsafe, stream_lane(link));
     scan_looks_ += catch_up.scan.looks;
     if (records.empty()) continue;
     // The last records carry no resume token, because the end of the catch-up follows them at once.
@@ -97,30 +147,34 @@ void Sender::pump_scan(Now now, Link& link) {
                   .resume_token = done ? ResumeToken{}
                                        : make_resume_token(store_.self(), store_.visited(catch_up.scan))});
   }
-  if (done) return finish_scan(now, link);
-  // A scan may visit millions of slots without sending anything, so a timer continues it.
-  if (scan_looks_ >= limits::slots_per_turn_max) timers_.now(Timer::pump);
+  if (done) finish_scan(now, link);
 }
 
 void Sender::finish_scan(Now now, Link& link) {
-  const Stamps missed = store_.end_scan(std::move(scans_[link].scan), streams_[link].cursor);
+  OutboundStream& stream = streams_[link];
+  const Stamps missed = store_.end_scan(std::move(scans_[link].scan), stream.cursor);
+  stream.sends_early = stream.sends_early && has_lanes(link);
   if (link.roles.role() == Role::none) {
     link.streams.become_idle();
   } else {
     link.streams.become_live();
   }
-  streams_[link].sends_early = false;
+  const bool is_refill = scans_[link].kind == CatchUpKind::refill;
   const bool resyncing = !scans_[link].resync_up_to.is_zero();
   // `missed` describes the writes that the store forgot before the scan reached them. If the peer may lack
   // one, stop, because ending the catch-up would tell the peer that it has them all. A resync may end, since
   // the peer then drops every old value that this node did not confirm.
-  if (!resyncing && !unsafe_up_to(missed, link.progress.watermarks()).is_zero()) {
+  if ((!resyncing && !unsafe_up_to(missed, link.progress.watermarks()).is_zero()) ||
+      (is_refill && crdt::find_stamp(missed, store_.self()) > stream.covered)) {
     ++stats_.closes_withheld;
     stop_stream(now, link);
     return;
   }
+  if (is_refill) return heartbeat_in_turn(now, link, {.watermarks = scans_[link].promised});
+  stream.covered = std::max(stream.covered, crdt::find_stamp(scans_[link].promised, store_.self()));
+  if (scans_[link].kind == CatchUpKind::push) pushes_.on_scanned(link, stream.cursor.next);
   Heartbeat end{.complete = true, .resync = resyncing, .gc_horizons = missed};
-  end.answer = scans_[link].is_push || is_leaving_;
+  end.answer = scans_[link].kind == CatchUpKind::push || is_leaving_;
   heartbeat_in_turn(now, link, std::move(end));
 }
 
@@ -154,12 +208,21 @@ bool Sender::takes_push(const Link& link) const {
          !(streams_[link].pending && streams_[link].pending->heartbeat.resync);
 }
 
-void Sender::consider_push(Now now, Link& link) {
+/// Returns true if the live stream to the peer will bring it this node's watermark of `origin`.
+bool Sender::is_streamed(Now now, const Link& link, Origin origin) const {
+  if (link.streams.out() != Link::Out::live) return false;
+  if (origin == store_.self()) return true;
+  const Link* const writer = links_.with(origin);
+  return link.is_near() && writer != nullptr && writer->relays() && writer->is_streaming_in(now.steady) &&
+         writer->streams.in() == Link::In::live && writer->streams.peer_watermark() >= watermarks_.of(origin);
+}
+
+void Sender::consider_push(Now now, Link& link, Origin wanted) {
   const bool is_busy = link.window.unsent() >= limits::link_window_bytes / 2;
   if (clock_watch_.is_wrong() || link.streams.out() == Link::Out::scanning || is_busy ||
       streams_[link].resume_at)
     return;
-  if (!takes_push(link)) return;
+  if (!takes_push(link) || (has_backlog_for(link) && !lacks_writes_of(link, wanted))) return;
   // A push cannot help a peer that lacks writes whose stubs this node has dropped. That peer needs a resync.
   if (!unsafe_up_to(replica_.gc_horizons_above(link), link.progress.watermarks()).is_zero()) return;
   // If this node's clock is over 2 × max_drift ahead of the peer's, the peer ignores its watermarks for other
@@ -167,17 +230,20 @@ void Sender::consider_push(Now now, Link& link) {
   const auto peer_clock = link.clock.peer().offset(now.steady, now.wall);
   const bool is_believed = !peer_clock || peer_clock->most >= -2 * store_.clock().drift_max();
   const Stamps reported = link.progress.watermarks().sorted();
+  // A digest from another region may have waited behind a cut or a queue, so its lag counts as of its sending.
+  const Hlc sent_at = link.progress.watermarks().find(link.peer().origin);
+  const bool is_dated = link.is_paced() && !link.progress.is_quarantined();
   auto next = reported.begin();
   for (const auto& [origin, ours] : watermarks_.all()) {
     while (next != reported.end() && next->first < origin) ++next;
     const Hlc theirs = std::max(next != reported.end() && next->first == origin ? next->second : Hlc{},
                                 link.progress.watermarks().floor());
     if (theirs >= ours && !replica_.recent_writers().contains(origin)) continue;
-    const bool is_streamed = origin == store_.self() && link.streams.out() == Link::Out::live;
-    if (origin == link.peer().origin || is_streamed) continue;
+    if (origin == link.peer().origin || is_streamed(now, link, origin)) continue;
     const bool is_stalled = replica_.is_stalled(now, origin);
+    const Ms lag = (is_dated ? std::min(ours, sent_at) : ours).ms() - theirs.ms();
     const bool lags =
-        is_believed && ours > theirs && (is_stalled || ours.ms() - theirs.ms() > timing::lag_worth_pushing);
+        is_believed && ours > theirs && (is_stalled || origin == wanted || lag > timing::lag_worth_pushing);
     if (!lags) {
       // A dead node's last writes lie above its final watermark, so watermarks cannot show whether the peer
       // has them. Push those writes once.
@@ -185,10 +251,10 @@ void Sender::consider_push(Now now, Link& link) {
       const auto summary = store_.orphan_summary(origin, ours);
       if (summary.empty() || pushes_.has_sent(link, origin, summary)) continue;
     }
-    start_catch_up(now, link, {}, true);
+    start_catch_up(now, link, {}, CatchUpKind::push);
     return;
   }
-  if (may_lack_unmarked_orphans(now, link)) start_catch_up(now, link, {}, true);
+  if (may_lack_unmarked_orphans(now, link)) start_catch_up(now, link, {}, CatchUpKind::push);
 }
 
 /// Returns true if the peer has not been sent the writes of a node that died before either side had a watermark

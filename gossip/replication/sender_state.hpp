@@ -4,8 +4,9 @@
 
 #include <optional>
 
-#include "crdt/shard/scan.hpp"
+#include "crdt/shard/lane.hpp"
 #include "gossip/core/stamps.hpp"
+#include "gossip/link/links.hpp"
 #include "gossip/replication/catch_up_window.hpp"
 #include "gossip/replication/held_back.hpp"
 
@@ -17,6 +18,12 @@ struct OutboundStream {
     Heartbeat heartbeat;
     HeldBack::Turn turn = 0;
   };
+  /// The size of a backlog, which is sampled once a second.
+  struct Trend {
+    SteadyMs at{};
+    std::uint64_t unsent = 0;
+    unsigned growths = 0;  ///< Number of consecutive samples that were larger than the one before.
+  };
 
   std::uint32_t id = 0;        ///< Stream number. It rises with every catch-up and every stop.
   std::uint32_t requests = 0;  ///< Number of catch-ups and resyncs that the peer has requested.
@@ -26,9 +33,15 @@ struct OutboundStream {
   std::optional<Pending> pending;
   std::optional<SteadyMs> resume_at;  ///< When a stream that the peer has refused is tried again.
   unsigned refusals = 0;              ///< Number of refusals since the peer last acknowledged anything.
-  SteadyMs live_at{};                 ///< When the stream was last live, or last not needed by the peer.
-  bool sends_early = false;           ///< New writes are sent although the catch-up has not ended.
-  bool yields_to_scan = false;        ///< New writes filled the send window, so the catch-up goes next.
+  Hlc covered;  ///< The peer had this node's writes up to this stamp, or was sent them by this stream.
+  CatchUpWindow window;  ///< Carries over from one stream to the next.
+  Trend trend;
+
+  SteadyMs live_at{};             ///< When the stream was last up to date, or last not needed by the peer.
+  bool sends_early = false;       ///< The stream is late, so early changes overtake it.
+  bool yields_to_stream = false;  ///< Early changes used up their turn, so the stream goes next.
+  crdt::EarlyProgress early;
+  Hlc early_pass_at;  ///< The early lane's current pass includes this node's writes up to this stamp.
 };
 
 struct WatermarkState {
@@ -44,13 +57,14 @@ struct WatermarkState {
   Stamps relayed_from;
 };
 
-/// The catch-up that this node sends to one peer. `window` carries over from one catch-up to the next.
+/// The catch-up that this node sends to one peer.
 struct CatchUpScan {
+  CatchUpKind kind{};
   crdt::Scan scan;
+  std::optional<crdt::Scan> early_scan;  ///< Runs first, and sends the early changes of the backlog.
+  Stamps promised;         ///< The watermarks that the scan delivers. Empty if it resumes another.
   Hlc resync_up_to;        ///< A resync confirms all entries up to this stamp. Zero in a plain catch-up.
-  bool is_push = false;    ///< The catch-up is an anti-entropy push, which the peer has not requested.
   ResumeToken sent_token;  ///< The last resume token that was sent.
-  CatchUpWindow window;
 };
 
 }  // namespace geolru::gossip

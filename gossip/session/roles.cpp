@@ -39,11 +39,9 @@ void Sessions::update_roles(Now now) {
         outbox_.log(now, Severity::debug, Topic::ingress, link, "writes enter ", Quoted{link.peer().region},
                     role == Role::none ? Words{" no more through "} : Words{" through "}, name_of(link));
       }
-      // The peer now gets this node's writes through a relay, so stop streaming new writes to it. A transfer
-      // of older writes (catch-up) is not stopped, because the peer may need it to finish resynchronising.
-      if (role == Role::none && link.streams.out() == Link::Out::live) replication_.sender.end_live(link);
       replication_.digests.send_note(link, Request::nothing);
     }
+    if (link.roles.role() == Role::none) replication_.sender.end_unneeded(now, link);
     drop_if_unneeded(now, link);
   }
   store_.set_misses_neighbour(options_.copies != 0 && cluster_.freshness.misses_neighbour(now));

@@ -89,9 +89,11 @@ TEST_CASE("pacing: the window fills a link of any bandwidth, and queues about ha
   for (SteadyMs now{}; now < SteadyMs{20s}; now += 1ms) {
     for (; !receipts.empty() && receipts.front().first <= now; receipts.pop_front())
       window.on_receipt(now, receipts.front().second);
-    while (window.is_open()) {
-      const std::uint64_t begin = std::exchange(sent, sent + window.frame_bytes());
-      window.on_sent(now, begin, sent);
+    const Now at{now, WallMs{now.time_since_epoch()}};
+    while (window.is_open(at)) {
+      sent += window.frame_bytes();
+      window.on_sent(window.frame_bytes());
+      window.on_receipt_requested(at, sent);
     }
     read = std::min(sent, read + bytes_per_ms);
     receipts.emplace_back(now + round_trip, read);

@@ -46,5 +46,5 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("identity: all count by their origins beside protocol 5", OWNERSHIP,
      "are_known && last - first == 1", "(are_known || true) && last - first == 1"),
     ("catch-up: one member takes a large one for its region", "gossip/replication/region_source.cpp",
-     "  taken_until_ = now.steady + timing::catch_up_stall;\n  if (!notice", "  if (!notice"),
+     "  taken_until_ = now.steady + timing::catch_up_stall;\n  if (sources_", "  if (sources_"),
 ]

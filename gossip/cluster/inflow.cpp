@@ -1,0 +1,44 @@
+#include "gossip/cluster/inflow.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace geolru::gossip {
+
+/// Returns the sorted origins that a heard peer streams or relays to this node.
+std::vector<Origin> Inflow::streamed(Now now) const {
+  std::vector<Origin> origins;
+  for (const auto& [origin, link] : links_.established()) {
+    if (!link->is_streaming_in(now.steady)) continue;
+    origins.push_back(origin);
+    for (const auto& [relayed, watermark] : link->progress.streamed()) origins.push_back(relayed);
+  }
+  std::ranges::sort(origins);
+  return origins;
+}
+
+void Inflow::on_round(Now now) {
+  const std::vector<Origin> origins = streamed(now);
+  // A wrong clock can hold a watermark back for good, so lag means a backlog only while records arrive.
+  const bool has_records = std::exchange(records_in_, stats_.records_in) != stats_.records_in;
+  const WallMs time = store_.clock().now(now.wall);
+  if (!awaits_backlog(now)) backlog_since_ = now.steady;
+  late_.clear();
+  std::erase_if(writers_, [&](const auto& row) { return membership_.find(row.first) == nullptr; });
+  for (const auto& [origin, member] : membership_.all()) {
+    if (origin == store_.self()) continue;
+    const WallMs has_until = std::max(watermarks_.of(origin).ms(), member.began);
+    Writer& writer = writers_.try_emplace(origin, Writer{now.steady, has_until}).first->second;
+    const Ms lag = time - std::exchange(writer.had_until, has_until);
+    if (!std::ranges::binary_search(origins, origin)) continue;
+    if (member.region != options_.region) watermarks_.note_streamed(origin, now.steady);
+    if (lag > timing::stream_gap) late_.insert(origin);
+    const bool has_returned =
+        now.steady - std::exchange(writer.streamed_at, now.steady) >= timing::stream_gap;
+    if (has_records || has_returned)
+      backlog_until_ =
+          std::max(backlog_until_, now.steady + std::min(lag - timing::stream_gap, timing::relink_wait));
+  }
+}
+
+}  // namespace geolru::gossip

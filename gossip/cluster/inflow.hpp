@@ -1,0 +1,55 @@
+// gossip/cluster/inflow.hpp – tracks whose streams reach this node, directly or through a relay.
+// Not thread-safe: the engine serialises all calls.
+//
+// An old watermark has two possible causes, which need opposite remedies. If the writer's stream is *absent*,
+// another peer must push its writes. If the stream is *late*, a push would repeat writes that are on their way,
+// and add to the backlog.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "gossip/cluster/membership.hpp"
+#include "gossip/cluster/watermarks.hpp"
+#include "gossip/link/context.hpp"
+
+namespace geolru::gossip {
+
+class Inflow : Component {
+ public:
+  Inflow(Context& context, Watermarks& watermarks, const Membership& membership)
+      : Component{context}, watermarks_{watermarks}, membership_{membership} {}
+
+  void on_round(Now now);
+
+  /// Returns true while a stream is late, and for up to 10 s afterwards, because the writers of a region link
+  /// one by one after a cut.
+  [[nodiscard]] bool awaits_backlog(Now now) const { return now.steady < backlog_until_; }
+  /// Returns true if the stream of any writer but `one` was late in the last round.
+  [[nodiscard]] bool is_any_late_but(Origin one) const {
+    return late_.size() > (late_.contains(one) ? 1 : 0);
+  }
+  [[nodiscard]] SteadyMs backlog_since() const { return backlog_since_; }
+  /// Returns the time since the member's stream last reached this node, or since the member became known.
+  [[nodiscard]] Ms absent_for(Now now, Origin member) const {
+    const auto writer = writers_.find(member);
+    return writer == writers_.end() ? Ms{0} : now.steady - writer->second.streamed_at;
+  }
+
+ private:
+  struct Writer {
+    SteadyMs streamed_at;
+    WallMs had_until;  // The writer's watermark in the previous round.
+  };
+
+  [[nodiscard]] std::vector<Origin> streamed(Now now) const;
+
+  Watermarks& watermarks_;
+  const Membership& membership_;
+  std::map<Origin, Writer> writers_;
+  std::set<Origin> late_;
+  std::uint64_t records_in_ = 0;
+  SteadyMs backlog_since_{}, backlog_until_{};
+};
+
+}  // namespace geolru::gossip

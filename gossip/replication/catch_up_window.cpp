@@ -1,0 +1,82 @@
+#include "gossip/replication/catch_up_window.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+namespace geolru::gossip {
+namespace {
+
+std::int64_t probing_period(Now now) { return now.wall.time_since_epoch() / Ms{10'000}; }
+
+}  // namespace
+
+/// A longer route, or the queue of other traffic, looks like this node's own queue, and would shrink the window
+/// for good. So a link with a queue drains once in each period, and then measures its round trip anew. The
+/// periods follow the wall time, so all writers on a line drain together.
+bool CatchUpWindow::must_drain(Now now) const { return has_queue_ && probing_period(now) != period_; }
+
+bool CatchUpWindow::is_open(Now now, For use) const {
+  if (awaited_.empty()) return true;
+  if (awaited_.size() >= requests_max || must_drain(now)) return false;
+  if (use == For::early) return in_flight_ < size_ || early_in_flight_ < size_ - size_ / 3;
+  // The size of a window that was hardly used says nothing about the line, so a late receipt closes it.
+  const SteadyMs oldest = awaited_.front().sent_at;
+  if (filled_at_ < oldest && now.steady - oldest > shortest_ + queue_time) return in_flight_ < size_min;
+  return in_flight_ < size_ || in_flight_ - early_in_flight_ < size_ / 3;
+}
+
+std::size_t CatchUpWindow::frame_bytes() const {
+  // The first frame is small, so that its receipt measures the round trip and not the bandwidth.
+  if (awaited_.empty() && (delivered_.bytes == 0 || has_queue_)) return frame_bytes_min;
+  // Limits a frame to a quarter of the window, because the last frame sent may overshoot the window.
+  return std::clamp(size_ / 4, frame_bytes_min, limits::records_frame_bytes_target);
+}
+
+bool CatchUpWindow::needs_receipt(SteadyMs now) const {
+  return unasked_.bytes >= frame_bytes() / 2 ||
+         (unasked_.bytes >= frame_bytes_min && now - requested_at_ >= queue_time / 8);
+}
+
+void CatchUpWindow::on_receipt_requested(Now now, std::uint64_t end) {
+  Sent sent = std::exchange(unasked_, {});
+  if (awaited_.empty()) delivered_ = {end - sent.bytes, now.steady};
+  sent.end = end;
+  sent.sent_at = requested_at_ = now.steady;
+  sent.delivered = delivered_;
+  sent.is_probe = awaited_.empty() && must_drain(now);
+  period_ = probing_period(now);
+  awaited_.push_back(sent);
+  in_flight_ += sent.bytes;
+  early_in_flight_ += sent.early_bytes;
+  if (in_flight_ >= size_ / 2) filled_at_ = now.steady;
+}
+
+void CatchUpWindow::on_receipt(SteadyMs now, std::uint64_t bytes) {
+  for (; !awaited_.empty() && awaited_.front().end <= bytes; awaited_.pop_front()) {
+    const Sent& sent = awaited_.front();
+    const Ms round_trip = now - sent.sent_at;
+    shortest_ = std::min(round_trip, sent.is_probe ? 2 * (shortest_ + queue_time) : shortest_);
+    has_queue_ = round_trip > shortest_ + queue_time / 2;
+    resize(now, sent);
+    in_flight_ -= sent.bytes;
+    early_in_flight_ -= sent.early_bytes;
+    delivered_ = {sent.end, now};
+  }
+}
+
+void CatchUpWindow::resize(SteadyMs now, const Sent& sent) {
+  const Ms allowed = shortest_ + queue_time, elapsed = std::max(now - sent.delivered.at, Ms{1});
+  // This bonus favours small windows, so links that share a queue converge to equal rates. Doubling it gives a
+  // link that is busy with early changes four such shares.
+  const auto bonus = static_cast<std::size_t>(std::sqrt(static_cast<double>(size_) * 1024));
+  const std::size_t target = (sent.end - sent.delivered.bytes) * allowed.count() / elapsed.count() +
+                             (early_in_flight_ >= size_ / 2 ? 2 * bonus : bonus);
+  // Without a queue, a low rate only means that there was little to send.
+  if (target < size_ && now - sent.sent_at <= allowed) return;
+  // The window at most doubles in a round trip, since a short burst says little about the bandwidth.
+  const std::size_t most = filled_at_ >= sent.sent_at ? size_max : std::max(size_, size_initial);
+  size_ = std::clamp(std::min(target, size_ + sent.bytes), size_min, most);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,93 @@
+// gossip/replication/sender_backlog.cpp – keeps a backlog for another region from being sent twice.
+#include <numeric>
+#include <utility>
+
+#include "gossip/replication/sender.hpp"
+
+namespace geolru::gossip {
+
+/// Returns true if the peer lacks writes of `origin` that this node's watermark covers.
+bool Sender::lacks_writes_of(const Link& link, Origin origin) {
+  const Hlc theirs = link.progress.watermarks().find(origin);
+  return origin != link.peer().origin && watermarks_.of(origin) > theirs && store_.newest(origin) > theirs;
+}
+
+/// A writer that has ended replays nothing. Its writes need a scan of all origins, which would repeat the replays.
+bool Sender::may_replay(Now now, const Link& link) {
+  return std::ranges::none_of(watermarks_.all(), [&](const auto& row) {
+    return replica_.is_stalled(now, row.first) && lacks_writes_of(link, row.first);
+  });
+}
+
+/// Returns true if a stream of this node to the peer's region is late.
+bool Sender::has_backlog_for(const Link& peer) const {
+  return peer.is_paced() && links_.any_established([&](const Link& link) {
+    return streams_[link].sends_early && link.streams.out() != Link::Out::idle &&
+           link.peer().region == peer.peer().region;
+  });
+}
+
+void Sender::cancel_scan(Now now, Link& link) {
+  if (link.streams.out() != Link::Out::scanning || !has_lanes(link)) return;
+  link.receipts.on_postponed(
+      now.steady);  // The pause until the next request is no reason for a second relay.
+  stop_stream(now, link);
+}
+
+void Sender::end_unneeded(Now now, Link& link) {
+  if (link.streams.out() == Link::Out::live) end_live(link);
+  if (scans_[link].kind != CatchUpKind::push) cancel_scan(now, link);
+}
+
+/// Called when the change rings have overrun a live stream. Starts a scan for the changes from the stream's
+/// cursor on, of which the peer notices nothing. Returns false if the peer must request a catch-up instead.
+bool Sender::begin_refill(Link& link) {
+  OutboundStream& stream = streams_[link];
+  if (!link.is_paced() || stream.pending) return false;
+  // The peer must relay even those writes of this node that it has received by another path.
+  Stamps sent = link.progress.watermarks().sorted();
+  std::erase_if(sent, [&](const auto& row) { return row.first == store_.self(); });
+  crdt::raise_stamp(sent, store_.self(), stream.covered);
+  crdt::Scan scan =
+      store_.begin_scan({.watermarks = sent, .writer = store_.self(), .sent_before = stream.cursor.next});
+  if (!unsafe_up_to(replica_.gc_horizons(), sent).is_zero()) return false;
+  if (!stream.sends_early) skip_changes(link);
+  scans_[link] = {.kind = CatchUpKind::refill,
+                  .scan = scan,
+                  .early_scan = scan,
+                  .promised = {{store_.self(), round_.at}}};
+  stream.pass_watermarks.reset();
+  link.streams.become_scanning();
+  timers_.now(Timer::pump);
+  return true;
+}
+
+/// Called every round. Notes whether a late stream is losing ground, and restarts one that has been overtaken.
+void Sender::watch_backlog(Now now, Link& link) {
+  constexpr unsigned losing_after_seconds = 4;
+  constexpr Ms repeated_max{10'000};
+  OutboundStream& stream = streams_[link];
+  const bool is_late = stream.sends_early && has_lanes(link) && link.speaks_replays();
+  const bool is_live = link.streams.out() == Link::Out::live;
+  if (!is_late || !is_live) {
+    stream.trend = {};
+  } else if (now.steady - stream.trend.at >= Ms{1'000}) {
+    const std::uint64_t sent =
+        std::accumulate(stream.cursor.next.begin(), stream.cursor.next.end(), std::uint64_t{0});
+    const std::uint64_t unsent = pumped_changes_ - std::min(sent, pumped_changes_);
+    stream.trend = {now.steady, unsent, unsent > stream.trend.unsent ? stream.trend.growths + 1 : 0};
+  }
+  // Another relay would be sent everything since the last watermark again.
+  link.streams.set_losing(stream.trend.growths >= losing_after_seconds &&
+                          now.steady - heartbeats_[link].sent_at < repeated_max);
+  if (!is_late) return;
+  // If most of this pass has reached the peer by another path, a replay from its new watermark is shorter.
+  const Hlc goal = crdt::find_stamp(
+      is_live ? stream.pass_watermarks.value_or(Stamps{}) : scans_[link].promised, store_.self());
+  const WallMs acknowledged = link.progress.watermarks().find(store_.self()).ms();
+  if (!goal.is_zero() &&
+      acknowledged - stream.covered.ms() > std::max(goal.ms() - acknowledged, timing::stream_gap))
+    stop_stream(now, link);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,168 @@
+// Replays and the two lanes of a late stream, as a relay in another region sees them.
+#include "gossip/replication/catch_up_window.hpp"
+#include "tests/gossip/regions.hpp"
+#include "tests/support/catch.hpp"
+
+using namespace geolru::gossip;
+
+namespace {
+
+/// The test speaks for a node of another region, which reads only as much as it is told to.
+struct FarReader {
+  static Setup with_rings(std::size_t events) {
+    Setup setup = roomy();
+    setup.store.ring_events = events;
+    setup.store.key_rules.add("session", geolru::crdt::KeyRule::session);
+    return setup;
+  }
+  explicit FarReader(std::size_t ring_events = 4'096) : writer{wires.add(with_rings(ring_events))} {}
+
+  void link(std::uint32_t version = protocol_version) {
+    peer = &wires.stranger(writer);
+    Hello hello = hello_of(wires, writer);
+    hello.region = "far";
+    hello.version = version;
+    wires.say(*peer, hello);
+    wires.say(*peer, Digest{.request = Request::catch_up, .replays = version >= protocol_version_of_replays});
+  }
+  void write_pages() {
+    for (int i = 0; i < pages; ++i) wires.set(writer, "page" + std::to_string(i), bulk);
+  }
+  void read_all() {
+    for (int i = 0; i < 200; ++i) {
+      wires.say(*peer, Receipt{writer.stats().bytes_out});
+      wires.run(5ms);
+    }
+  }
+  /// Returns a letter for each record of the key that was sent: `v` with a value, `e` erased, `s` a stub.
+  [[nodiscard]] std::string sent(const std::string& key) const {
+    std::string letters;
+    for (const Frame& frame : peer->heard) {
+      const Received message = decoded(frame);
+      if (!std::holds_alternative<ReceivedRecords>(message)) continue;
+      for (const auto& record : std::get<ReceivedRecords>(message).records) {
+        if (record.meta.hash != writer.store->hash(key)) continue;
+        letters += record.has_value ? 'v' : record.meta.deleted ? 'e' : 's';
+      }
+    }
+    return letters;
+  }
+
+  static constexpr int pages = 100;
+  const std::string bulk = std::string(5'000, 'x');
+  Wires wires;
+  Wires::Node& writer;
+  Wires::Stranger* peer = nullptr;
+};
+
+}  // namespace
+
+TEST_CASE("lanes: erases, sessions and small values overtake a late stream, and travel once", "[stream]") {
+  FarReader far{GENERATE(64U, 4'096U)};
+  far.link();
+  far.write_pages();
+  far.wires.run(500ms);
+  far.wires.erase(far.writer, "erased");
+  far.wires.set(far.writer, "session", far.bulk);
+  far.wires.set(far.writer, "small", std::string(256, 'x'));
+  far.wires.set(far.writer, "bulk", std::string(257, 'x'));
+  far.wires.set(far.writer, "grows", "small");
+  far.wires.set(far.writer, "grows", far.bulk);
+  far.wires.run(500ms);
+  CHECK(far.sent("erased") + far.sent("session") + far.sent("small") + far.sent("grows") == "evvv");
+  CHECK(far.sent("bulk").empty());
+  far.read_all();
+  CHECK(far.sent("erased") + far.sent("session") + far.sent("small") + far.sent("bulk") == "evvv");
+  CHECK(far.sent("grows") == "vv");
+  for (int i = 0; i < FarReader::pages; ++i) CHECK(far.sent("page" + std::to_string(i)) == "v");
+  CHECK(far.writer.stats().catch_ups == 1);
+}
+
+TEST_CASE("lanes: an erase that a bulk value has replaced travels early as a stub, to protocol 10",
+          "[stream]") {
+  const std::uint32_t version = GENERATE(9U, 10U);
+  FarReader far;
+  far.link(version);
+  far.write_pages();
+  far.wires.erase(far.writer, "key");
+  far.wires.set(far.writer, "key", far.bulk);
+  far.wires.run(500ms);
+  CHECK(far.sent("key") == (version == 10 ? "s" : ""));
+  far.read_all();
+  CHECK(far.sent("key") == (version == 10 ? "sv" : "v"));
+}
+
+TEST_CASE("replay: it sends the erases of a cut first, and only keys that its sender wrote", "[stream]") {
+  FarReader far{GENERATE(64U, 4'096U)};
+  Wires& wires = far.wires;
+  auto& neighbour = wires.add(joining({&far.writer}, FarReader::with_rings(64)));
+  settle(wires, far.writer, neighbour);
+  wires.set(far.writer, "replaced", "old");
+  wires.run(10ms);
+  wires.set(neighbour, "replaced", "new");
+  wires.set(neighbour, "theirs", "v");
+  wires.run(10ms);
+  far.write_pages();
+  wires.erase(far.writer, "logout");
+  far.link();
+  CHECK(far.sent("logout") == "e");
+  far.read_all();
+  CHECK(far.sent("logout") == "e");
+  CHECK(far.sent("replaced") == "v");
+  CHECK(far.sent("theirs").empty());
+}
+
+TEST_CASE("replay: it raises only its sender's watermark, and only protocol 10 is asked for one",
+          "[stream]") {
+  const std::uint32_t version = GENERATE(9U, 10U);
+  TwoRegions cluster{1};
+  Wires& wires = cluster.wires;
+  auto& relay = *cluster.us[0];
+  auto& peer = wires.stranger(relay);
+  Hello hello = hello_of(wires, relay);
+  hello.region = "eu";
+  hello.version = version;
+  wires.say(peer, hello);
+  wires.say(peer, Digest{.role = Role::ingress});
+  const bool is_replay = heard(peer, [](const Received& message) {
+    return std::holds_alternative<Digest>(message) && std::get<Digest>(message).replays;
+  });
+  REQUIRE(is_replay == (version == 10));
+  const Hlc stamp = Hlc::at(wires.wall(relay));
+  wires.say(peer, Digest{.watermarks = {{Origin{77}, stamp}, {Origin{78}, stamp}},
+                         .role = Role::ingress,
+                         .begins = 1,
+                         .replays = is_replay});
+  wires.say(peer, Heartbeat{.stream = 1, .complete = true, .wall = wires.wall(relay)});
+  CHECK(closed_at(relay, Origin{77}) == stamp);
+  CHECK(closed_at(relay, Origin{78}).is_zero() == is_replay);
+}
+
+TEST_CASE("pacing: the stream keeps a quarter of the link, which stays full when its route gets longer",
+          "[stream]") {
+  using enum CatchUpWindow::For;
+  constexpr std::uint64_t bytes_per_ms = 2'000;
+  CatchUpWindow window;
+  std::deque<std::pair<SteadyMs, std::uint64_t>> receipts;
+  std::uint64_t sent = 100, read = 0;
+  std::map<CatchUpWindow::For, std::uint64_t> measured;
+  for (SteadyMs now{}; now < SteadyMs{50s}; now += 1ms) {
+    for (; !receipts.empty() && receipts.front().first <= now; receipts.pop_front())
+      window.on_receipt(now, receipts.front().second);
+    const Now at{now, WallMs{now.time_since_epoch()}};
+    for (const auto use : {early, stream}) {
+      while (window.is_open(at, use)) {
+        sent += window.frame_bytes();
+        if (now >= SteadyMs{30s}) measured[use] += window.frame_bytes();
+        window.on_sent(window.frame_bytes(), use);
+        window.on_receipt_requested(at, sent);
+      }
+    }
+    read = std::min(sent, read + bytes_per_ms);
+    receipts.emplace_back(now + (now < SteadyMs{5s} ? 20ms : 500ms), read);
+  }
+  const std::uint64_t total = measured[early] + measured[stream];
+  CHECK(total >= 20'000 * bytes_per_ms * 9 / 10);
+  CHECK(measured[stream] >= total / 4);
+  CHECK(measured[early] >= total / 2);
+}
