@@ -11,6 +11,7 @@ WorldOptions world_options(const Faults& f) {
   for (unsigned i = 0; i < f.regions; ++i) options.network.one_way[i][i] = f.delay_near;
   options.network.jitter_per_mille = f.jitter_per_mille;
   options.network.bytes_per_s = f.bytes_per_s;
+  options.network.line_bytes_per_s = f.line_bytes_per_s;
   options.network.buffer_bytes = f.buffer_bytes;
   options.gossip_interval = f.gossip_interval;
   options.wake_lateness = f.wake_lateness;
@@ -28,7 +29,7 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.region = "r" + std::to_string(i % f.regions);
   spec.address = "10.0." + std::to_string(i % f.regions) + '.' + std::to_string(i + 1) + ":7400";
   spec.dialable = i + f.dial_only < f.nodes;
-  const std::array old_nodes{f.protocol_5, f.protocol_6, f.protocol_7, f.protocol_8};
+  const std::array old_nodes{f.protocol_5, f.protocol_6, f.protocol_7, f.protocol_8, f.protocol_9};
   for (unsigned age = 0, older = 0; age < old_nodes.size() && i >= older; older += old_nodes[age++]) {
     if (i < older + old_nodes[age]) spec.protocol = gossip::protocol_version_lowest + age;
   }
@@ -40,6 +41,7 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   const bool is_small = f.large_values != 0 && i % 2 == 1;
   spec.store.capacity_bytes = is_small ? Faults::small_capacity_bytes : f.capacity_bytes;
   spec.store.shards = f.shards;
+  if (f.are_rings_short) spec.store.ring_events = crdt::limits::ring_events_min;
   spec.store.stub_age_min = f.stub_age_min;
   spec.store.reserve_bytes = f.reserve_bytes;
   spec.store.max_ttl = f.deploys != 0 && f.begins_long ? f.long_ttl : f.max_ttl;

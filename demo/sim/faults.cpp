@@ -210,6 +210,9 @@ Faults Faults::swarm(std::uint64_t seed) {
     for (unsigned* const nodes : {&f.protocol_6, &f.protocol_7, &f.protocol_8}) *nodes = r.pick({0U, 1U, 1U});
   }
   add_outages(f);
+  if (seed % 7 == 4 || seed % 11 == 5) f.protocol_9 = 1;
+  if (f.bytes_per_s >= 200'000) f.line_bytes_per_s = f.bytes_per_s;
+  f.are_rings_short = seed % 5 == 2;
   return f;
 }
 
@@ -286,10 +289,12 @@ constexpr std::array all_knobs{
     knob<&Faults::protocol_6>("protocol_6"),
     knob<&Faults::protocol_7>("protocol_7"),
     knob<&Faults::protocol_8>("protocol_8"),
+    knob<&Faults::protocol_9>("protocol_9"),
     knob<&Faults::value_bytes_max>("value_bytes", 16),
     knob<&Faults::large_values>("large_values"),
     knob<&Faults::jitter_per_mille>("jitter_per_mille"),
     knob<&Faults::bytes_per_s>("bytes_per_s"),
+    knob<&Faults::line_bytes_per_s>("line_bytes_per_s"),
     knob<&Faults::clocks_apart>("clocks_apart"),
     knob<&Faults::link_bytes>("link_bytes"),
     knob<&Faults::resolve_fails>("resolve_fails"),
@@ -380,6 +385,7 @@ std::string Faults::describe() const {
   add("nodes of protocol 6", protocol_6);
   add("nodes of protocol 7", protocol_7);
   add("nodes of protocol 8", protocol_8);
+  add("nodes of protocol 9", protocol_9);
   add("zones", zones);
   add("zone losses/min", zone_losses);
   add("long max_ttl ms", long_ttl.count());

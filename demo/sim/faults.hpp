@@ -34,6 +34,7 @@ struct Faults {
   std::vector<Capacity> capacities{{}};  ///< Node i has the i-th, counted round.
   std::size_t capacity_bytes = std::size_t{1} << 20;
   unsigned shards = 1;
+  bool are_rings_short = false;  ///< The change rings have their smallest size, whatever the capacity.
   Ms stub_age_min{0};
   std::size_t reserve_bytes = 0;  ///< Of each node, beyond its capacity.
   Ms max_ttl{60'000};
@@ -60,7 +61,7 @@ struct Faults {
   /// Number of different tags. If it is not 0, further users write and load entries with attributes.
   unsigned tags = 0;
   /// The first members speak the older protocols: so many of each, in this order.
-  unsigned protocol_5 = 0, protocol_6 = 0, protocol_7 = 0, protocol_8 = 0;
+  unsigned protocol_5 = 0, protocol_6 = 0, protocol_7 = 0, protocol_8 = 0, protocol_9 = 0;
   unsigned followers = 0;  ///< Followers beside the `nodes`, each with users of its own.
   /// Number of keys that members set and confirm, and that no follower writes. 0 turns all bystanders off.
   unsigned bystanders = 0;
@@ -70,6 +71,7 @@ struct Faults {
   Us delay_far{20'000};
   unsigned jitter_per_mille = 100;
   std::size_t bytes_per_s = 0;
+  std::size_t line_bytes_per_s = 0;  ///< Shared by all connections from one region to another.
   std::size_t buffer_bytes = 256 * 1024;
   unsigned resolve_fails = 0;  ///< Per mille.
   Us wake_lateness{0};

@@ -47,6 +47,7 @@ sim_sources = files(
   'restore_checker.cpp',
   'room_check.cpp',
   'rules_check.cpp',
+  'slow_link_check.cpp',
   'swarm.cpp',
   'trace.cpp',
   'transcript.cpp',

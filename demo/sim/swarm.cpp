@@ -23,6 +23,7 @@
 #include "demo/sim/outage_check.hpp"
 #include "demo/sim/room_check.hpp"
 #include "demo/sim/rules_check.hpp"
+#include "demo/sim/slow_link_check.hpp"
 #include "demo/sim/use_check.hpp"
 
 namespace geolru::sim {
@@ -280,7 +281,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   Cluster cluster{faults, options.transcript};
   if (options.recorder) options.recorder->watch(cluster.world());
   bool keeps_flapping = false;
-  CheckOutcome calls, room, database, use, zone, long_cut, rules;
+  CheckOutcome calls, room, database, use, zone, long_cut, rules, slow_link;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
@@ -304,12 +305,14 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     if (faults.seed % 4 == 1) zone = check_zone_loss(faults.seed, options.transcript);
     if (faults.seed % 8 == 6) long_cut = check_long_cut(faults.seed, options.transcript);
     if (faults.seed % 2 == 1) rules = check_rules(faults.seed, options.transcript);
+    if (faults.seed % 4 == 0) slow_link = check_slow_link(SlowLink::draw(faults.seed), options.transcript);
     outcome.ok = true;
   } catch (const Violation& violation) {
     outcome.problem = violation.what();
   }
   outcome.transcript ^= cluster.transcript_hash() ^ calls.transcript ^ room.transcript ^ database.transcript ^
-                        use.transcript ^ zone.transcript ^ long_cut.transcript ^ rules.transcript;
+                        use.transcript ^ zone.transcript ^ long_cut.transcript ^ rules.transcript ^
+                        slow_link.transcript;
   outcome.tally = tally_of(cluster);
   outcome.tally.emplace_back("atomic calls checked", calls.checked);
   outcome.tally.emplace_back("uses of kept keys checked in full regions", use.checked);
@@ -318,6 +321,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   outcome.tally.emplace_back("sessions checked after the loss of a zone", zone.checked);
   outcome.tally.emplace_back("sessions checked after a long cut", long_cut.checked);
   outcome.tally.emplace_back("reads and bystanders checked under rules for keys", rules.checked);
+  outcome.tally.emplace_back("erases timed on slow links", slow_link.checked);
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }

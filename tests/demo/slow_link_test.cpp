@@ -1,0 +1,42 @@
+// A narrow line between regions: one named case of the simulator's check for each fault.
+#include "demo/sim/slow_link_check.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::sim {
+namespace {
+
+using enum SlowLink::Fault;
+
+TEST_CASE("slow link: a burst or a dip drains while erases overtake it", "[sim]") {
+  CHECK(check_slow_link({.fault = GENERATE(burst, dip)}, nullptr).checked > 50);
+}
+
+TEST_CASE("slow link: a cut drains at half load, also if it overflows the rings", "[sim]") {
+  CHECK(check_slow_link({.fault = cut, .lasts = 30s, .are_rings_short = GENERATE(false, true)}, nullptr)
+            .checked > 50);
+}
+
+TEST_CASE("slow link: a backlog that consists of early changes crosses once", "[sim]") {
+  const SlowLink shape{.fault = cut,
+                       .lasts = 20s,
+                       .bytes_per_s = 100'000,
+                       .page_bytes = 250,
+                       .are_rings_short = GENERATE(false, true)};
+  CHECK_NOTHROW(check_slow_link(shape, nullptr));
+}
+
+TEST_CASE("slow link: a region takes one scan where replays do not suffice", "[sim]") {
+  CHECK_NOTHROW(check_slow_link({.fault = GENERATE(deploy, outage), .lasts = 30s}, nullptr));
+}
+
+TEST_CASE("slow link: a relay that is frozen or reads slowly does not hold its region back", "[sim]") {
+  CHECK_NOTHROW(
+      check_slow_link({.seed = GENERATE(0U, 1U, 2U), .fault = GENERATE(freeze, thin), .lasts = 8s}, nullptr));
+}
+
+TEST_CASE("slow link: a detour through a third region settles", "[sim]") {
+  CHECK(check_slow_link({.fault = detour, .regions = 3, .load_percent = 70}, nullptr).checked > 10);
+}
+
+}  // namespace
+}  // namespace geolru::sim
