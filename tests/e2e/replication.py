@@ -230,3 +230,12 @@ def audited(world):
     stats = a.ask("stats")
     expect(stats["audits"] > 0 and stats["audit_repairs"] == 0, f"the other node: {stats['audits']} audits")
     expect(stats["values_out_by_anti_entropy"] == 2, f"{stats['values_out_by_anti_entropy']} values were sent")
+
+
+@case("flags: a set does not undo the erase of a key that --session-keys lists")
+def listed_by_flags(world):
+    node = world.node("a", flags=["--session-keys", "session:", "--database-keys", "row:"])
+    for key, is_stored in (("session:1", False), ("page:1", True)):
+        node.ask(f"erase {key}")
+        node.ask(f"set {key} late")
+        expect(bool(holds(node, key, "late")) == is_stored, f"{key} follows the wrong rule")
