@@ -156,7 +156,7 @@ TEST_CASE("transport: a peer that reads nothing costs a window, and close does n
   Node a;
   Stranger stranger{a.loop.port()};
   stranger.read_little();
-  stranger.send(hello_of(a.store, "elsewhere"));
+  stranger.send(hello_of(a.store, "here"));
   stranger.send(encode(Digest{.request = Request::catch_up}));
   REQUIRE(eventually([&] { return a.stats().frames_in >= 2; }));
   for (int i = 0; i < 200; ++i) a.set(std::to_string(i), std::string(100'000, 'x'));
@@ -182,7 +182,7 @@ TEST_CASE("transport: a peer that resets its connection does not end the process
   for (int i = 0; i < 20; ++i) {
     Stranger stranger{a.loop.port()};
     stranger.read_little();
-    stranger.send(hello_of(a.store, "elsewhere"));
+    stranger.send(hello_of(a.store, "here"));
     stranger.send(encode(Digest{.request = Request::catch_up}));
     for (int j = 0; j < 50; ++j) a.set(std::to_string(j), std::string(20'000, static_cast<char>('a' + i)));
     stranger.reset();
