@@ -9,6 +9,12 @@ namespace {
 
 std::int64_t probing_period(Now now) { return now.wall.time_since_epoch() / Ms{10'000}; }
 
+/// Returns the round trip that the window aims at. On a long path, a lost packet delays the receipts behind it by
+/// further round trips, which must not look like a queue.
+Ms allowed_for(Ms shortest) {
+  return shortest + std::clamp(4 * shortest, CatchUpWindow::queue_time, Ms{400});
+}
+
 }  // namespace
 
 /// A longer route, or the queue of other traffic, looks like this node's own queue, and would shrink the window
@@ -66,7 +72,7 @@ void CatchUpWindow::on_receipt(SteadyMs now, std::uint64_t bytes) {
 }
 
 void CatchUpWindow::resize(SteadyMs now, const Sent& sent) {
-  const Ms allowed = shortest_ + queue_time, elapsed = std::max(now - sent.delivered.at, Ms{1});
+  const Ms allowed = allowed_for(shortest_), elapsed = std::max(now - sent.delivered.at, Ms{1});
   // This bonus favours small windows, so links that share a queue converge to equal rates. Doubling it gives a
   // link that is busy with early changes four such shares.
   const auto bonus = static_cast<std::size_t>(std::sqrt(static_cast<double>(size_) * 1024));
@@ -74,9 +80,11 @@ void CatchUpWindow::resize(SteadyMs now, const Sent& sent) {
                              (early_in_flight_ >= size_ / 2 ? 2 * bonus : bonus);
   // Without a queue, a low rate only means that there was little to send.
   if (target < size_ && now - sent.sent_at <= allowed) return;
-  // The window at most doubles in a round trip, since a short burst says little about the bandwidth.
+  // The window at most triples in a round trip, since a short burst says little about the bandwidth.
   const std::size_t most = filled_at_ >= sent.sent_at ? size_max : std::max(size_, size_initial);
-  size_ = std::clamp(std::min(target, size_ + sent.bytes), size_min, most);
+  // Shrinking below the bytes in flight would hold nothing more back, and the next receipts may show a higher rate.
+  const std::size_t least = std::max(std::min(size_, in_flight_ - sent.bytes), size_min);
+  size_ = std::clamp(std::min(target, size_ + 2 * sent.bytes), least, most);
 }
 
 }  // namespace geolru::gossip

@@ -15,7 +15,7 @@ namespace geolru::gossip {
 /// 2016). Early changes may always use two thirds of the window, and the rest of the stream one third.
 class CatchUpWindow {
  public:
-  static constexpr Ms queue_time{250};
+  static constexpr Ms queue_time{250};  ///< A long path is allowed a little more.
   enum class For : std::uint8_t { stream, early };
 
   [[nodiscard]] bool is_open(Now now, For use = For::stream) const;
