@@ -95,11 +95,12 @@ bool Sender::relay_if_due(Now now) {
   return true;
 }
 
-/// Returns true if this turn of the event loop has visited enough slots. Scans and late streams may visit millions
-/// without sending anything, so a timer then continues them.
-bool Sender::is_turn_over() {
-  if (scan_looks_ >= limits::slots_per_turn_max) timers_.now(Timer::pump);
-  return scan_looks_ >= limits::slots_per_turn_max;
+/// Returns true if a lane of a late stream has drained its share of `batches` for this turn of the event loop. It
+/// may omit millions of changes, which no window limits, so a timer then continues it.
+bool Sender::is_turn_over(unsigned batches) {
+  constexpr unsigned batches_per_turn_max = 8;
+  if (batches >= batches_per_turn_max) timers_.now(Timer::pump);
+  return batches >= batches_per_turn_max;
 }
 
 void Sender::pump(Now now, Link& link) {
@@ -255,10 +256,10 @@ bool Sender::drain_pass(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
   const bool is_unshared = link.relays_neighbour() || stream.sends_early;
   std::size_t next = 0;
-  for (;;) {
+  for (unsigned batches = 0;; ++batches) {
     if (!outbox_.can_send(link, Priority::data) || !stream.held.has_space()) return false;
     if (stream.cursor.next == stream.cursor.end) return true;
-    if ((link.is_paced() && !stream.window.is_open(now)) || (stream.sends_early && is_turn_over()))
+    if ((link.is_paced() && !stream.window.is_open(now)) || (stream.sends_early && is_turn_over(batches)))
       return false;
     Batch* batch = is_unshared ? nullptr : find_batch(link, next);
     std::optional<Batch> own;
@@ -292,14 +293,12 @@ Batch* Sender::find_batch(const Link& link, std::size_t& next) {
 Batch Sender::drain_batch(Now now, Link& link, const crdt::RingCursor& from, const crdt::Lane& lane) {
   Batch batch{.which = changes_for(link), .from = from, .to = from};
   std::vector<crdt::Outgoing>& records = batch.records;
-  const std::size_t room =
+  std::size_t bytes =
       link.is_paced() ? streams_[link].window.frame_bytes() : limits::records_frame_bytes_target;
-  std::size_t bytes = room;
   for (std::size_t shard = 0; shard < store_.shard_count() && batch.drained == crdt::Drained::done; ++shard) {
     if (!batch.to.finished(shard))
       batch.drained = store_.drain(shard, batch.to, batch.which, bytes, records, lane);
   }
-  if (lane.rules != nullptr) scan_looks_ += (room - bytes) / limits::record_overhead_bytes;
   if (link.relays_neighbour()) {
     std::erase_if(records,
                   [&](const crdt::Outgoing& each) { return each.meta.stamp.origin == link.peer().origin; });

@@ -110,7 +110,7 @@ class Sender : Component {
 
   void end_stream(Link& link);
   void end_live(Link& link);
-  [[nodiscard]] bool is_turn_over();
+  [[nodiscard]] bool is_turn_over(unsigned batches);
   void pump_live(Now now, Link& link);
   [[nodiscard]] bool begin_pass(Link& link);
   [[nodiscard]] bool drain_pass(Now now, Link& link);
@@ -175,7 +175,7 @@ class Sender : Component {
   bool pump_due_ = false;             // The next pump_all() runs even if the store has not changed.
   std::uint64_t pumped_changes_ = 0;  // The store's total number of changes at the last pump_all().
   std::uint64_t changes_found_ = 0;
-  std::size_t scan_looks_ = 0;  // Slots visited by scans and late streams since the last pump_all() began.
+  std::size_t scan_looks_ = 0;  // Slots visited by all scans since the last pump_all() began.
   bool is_relay_due_ = false;   // Records have arrived that must be relayed.
   PerLink<OutboundStream> streams_{links_};
   PerLink<WatermarkState> heartbeats_{links_};

@@ -99,12 +99,14 @@ void Sender::pump_early(Now now, Link& link) {
 bool Sender::drain_early(Now now, Link& link) {
   using enum CatchUpWindow::For;
   OutboundStream& out = streams_[link];
-  while (out.early.cursor.next != out.early.cursor.end) {
-    if (!outbox_.can_send(link, Priority::data) || (link.is_paced() && is_turn_over())) {
+  for (unsigned batches = 0; out.early.cursor.next != out.early.cursor.end; ++batches) {
+    if (!outbox_.can_send(link, Priority::data)) {
       out.yields_to_stream = link.streams.out() != Link::Out::idle;
       return false;
     }
-    if (link.is_paced() && (!out.window.is_open(now, early) || !out.held.has_space())) return false;
+    if (link.is_paced() &&
+        (!out.window.is_open(now, early) || !out.held.has_space() || is_turn_over(batches)))
+      return false;
     Batch batch = drain_batch(now, link, out.early.cursor, early_lane(link));
     out.early.cursor = batch.to;
     if (batch.drained == crdt::Drained::lost) skip_lost_shard(out.early);

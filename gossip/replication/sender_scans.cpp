@@ -126,7 +126,7 @@ void Sender::pump_scan(Now now, Link& link) {
   bool done = false;
   // All scans share one budget of slots per turn of the event loop, and the oldest link uses it first. If all
   // scans advanced evenly, each would take so long that the ring buffers of changes could overflow meanwhile.
-  while (!done && !is_turn_over() && outbox_.can_send(link, Priority::data) &&
+  while (!done && scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&
          streams_[link].held.has_space() && streams_[link].window.is_open(now)) {
     if (catch_up.early_scan) {
       scan_early(now, link);
@@ -147,7 +147,9 @@ void Sender::pump_scan(Now now, Link& link) {
                   .resume_token = done ? ResumeToken{}
                                        : make_resume_token(store_.self(), store_.visited(catch_up.scan))});
   }
-  if (done) finish_scan(now, link);
+  if (done) return finish_scan(now, link);
+  // A scan may visit millions of slots without sending anything, so a timer continues it.
+  if (scan_looks_ >= limits::slots_per_turn_max) timers_.now(Timer::pump);
 }
 
 void Sender::finish_scan(Now now, Link& link) {

@@ -39,7 +39,7 @@ struct OutboundStream {
 
   SteadyMs live_at{};             ///< When the stream was last up to date, or last not needed by the peer.
   bool sends_early = false;       ///< The stream is late, so early changes overtake it.
-  bool yields_to_stream = false;  ///< Early changes used up their turn, so the stream goes next.
+  bool yields_to_stream = false;  ///< Early changes filled the send window, so the stream goes next.
   crdt::EarlyProgress early;
   Hlc early_pass_at;  ///< The early lane's current pass includes this node's writes up to this stamp.
 };
