@@ -31,14 +31,16 @@ TEST_CASE("apply: the later version wins, whichever comes first", "[store]") {
   } while (std::next_permutation(order.begin(), order.end()));
 }
 
-TEST_CASE("apply: an equal version changes nothing, be it a stub or live, here or there", "[store]") {
+TEST_CASE("apply: an equal version changes nothing, unless it brings the value of a stub that overtook it",
+          "[store]") {
   const Write write = put_of("k", "v", hlc(1), east);
   for (const bool live_here : {false, true}) {
     for (const bool live_there : {false, true}) {
       Store store{one_shard(), self};
       deliver(store, live_here ? write : stub_of(write), at(2));
-      REQUIRE(deliver(store, live_there ? write : stub_of(write), at(2)) == Applied::unchanged);
-      REQUIRE(value_at(store, "k", at(2)).has_value() == live_here);
+      const Applied expected = live_there && !live_here ? Applied::stored : Applied::unchanged;
+      REQUIRE(deliver(store, live_there ? write : stub_of(write), at(2)) == expected);
+      REQUIRE(value_at(store, "k", at(2)).has_value() == (live_here || live_there));
     }
   }
 }
