@@ -9,12 +9,6 @@ namespace {
 
 std::int64_t probing_period(Now now) { return now.wall.time_since_epoch() / Ms{10'000}; }
 
-/// Returns the round trip that the window aims at. On a long path, a lost packet delays the receipts behind it by
-/// further round trips, which must not look like a queue.
-Ms allowed_for(Ms shortest) {
-  return shortest + std::clamp(4 * shortest, CatchUpWindow::queue_time, Ms{400});
-}
-
 }  // namespace
 
 /// A longer route, or the queue of other traffic, looks like this node's own queue, and would shrink the window
@@ -24,7 +18,9 @@ bool CatchUpWindow::must_drain(Now now) const { return has_queue_ && probing_per
 
 bool CatchUpWindow::is_open(Now now, For use) const {
   if (awaited_.empty()) return true;
-  if (awaited_.size() >= requests_max || must_drain(now)) return false;
+  if (awaited_.size() >= requests_max) return false;
+  // A few early changes may still follow the stream's last bytes.
+  if (must_drain(now)) return use == For::early && early_in_flight_ < std::min(in_flight_, size_min);
   if (use == For::early) return in_flight_ < size_ || early_in_flight_ < size_ - size_ / 3;
   // The size of a window that was hardly used says nothing about the line, so a late receipt closes it.
   const SteadyMs oldest = awaited_.front().sent_at;
@@ -35,8 +31,8 @@ bool CatchUpWindow::is_open(Now now, For use) const {
 std::size_t CatchUpWindow::frame_bytes() const {
   // The first frame is small, so that its receipt measures the round trip and not the bandwidth.
   if (awaited_.empty() && (delivered_.bytes == 0 || has_queue_)) return frame_bytes_min;
-  // Limits a frame to a quarter of the window, because the last frame sent may overshoot the window.
-  return std::clamp(size_ / 4, frame_bytes_min, limits::records_frame_bytes_target);
+  // Limits a frame to an eighth of the window, because the last frame sent may overshoot the window.
+  return std::clamp(size_ / 8, frame_bytes_min, limits::records_frame_bytes_target);
 }
 
 bool CatchUpWindow::needs_receipt(SteadyMs now) const {
@@ -51,7 +47,7 @@ void CatchUpWindow::on_receipt_requested(Now now, std::uint64_t end) {
   sent.sent_at = requested_at_ = now.steady;
   sent.delivered = delivered_;
   sent.is_probe = awaited_.empty() && must_drain(now);
-  period_ = probing_period(now);
+  if (sent.is_probe || !has_queue_) period_ = probing_period(now);
   awaited_.push_back(sent);
   in_flight_ += sent.bytes;
   early_in_flight_ += sent.early_bytes;
@@ -72,7 +68,10 @@ void CatchUpWindow::on_receipt(SteadyMs now, std::uint64_t bytes) {
 }
 
 void CatchUpWindow::resize(SteadyMs now, const Sent& sent) {
-  const Ms allowed = allowed_for(shortest_), elapsed = std::max(now - sent.delivered.at, Ms{1});
+  // On a long path, a lost packet delays the receipts behind it by further round trips, which must not look like a
+  // queue. A small window has no time to spare for that, since each of its frames takes long.
+  const Ms queue = size_ >= 2 * size_initial ? std::clamp(4 * shortest_, queue_time, Ms{400}) : queue_time;
+  const Ms allowed = shortest_ + queue, elapsed = std::max(now - sent.delivered.at, Ms{1});
   // This bonus favours small windows, so links that share a queue converge to equal rates. Doubling it gives a
   // link that is busy with early changes four such shares.
   const auto bonus = static_cast<std::size_t>(std::sqrt(static_cast<double>(size_) * 1024));
