@@ -155,6 +155,7 @@ Bystanders::View Bystanders::view_of(NodeId node) const {
 /// Looks in the very step of each event that may excuse a loss, so that the event excuses no later loss.
 void Bystanders::stepped(NodeId node) {
   if (faults_.bystanders == 0) return;
+  note_forgetting(node);  // A burst can overflow the reserve, which is then repaid within one round trip.
   const View &before = views_[node], now = view_of(node);
   if (now.looked_at - before.looked_at >= bystanders_looked_at_every ||
       now.dropped_by_resync != before.dropped_by_resync ||
