@@ -404,13 +404,14 @@ TEST_CASE("resync: while it goes on, what others send is doubted by the floors t
 
   wires.heal();
   for (const auto* far : {&c, &d}) cut_off(*far);
-  REQUIRE(wires.run_until([&] { return b.logged("resync with") && link_between(a, b)->unsent > 500'000; }));
+  REQUIRE(wires.run_until([&] { return b.logged("resync with") && link_between(a, b)->unsent > 100'000; }));
   wires.stall(a, b);
   wires.heal();
   cut_off(d);
   wires.cut(a, c);  // Otherwise c may resync first, and drop the old value itself.
   REQUIRE(wires.run_until([&] { return link_between(b, c) && link_between(b, c)->live_in; }, 15s));
   wires.run(1s);
+  REQUIRE(b.store->gc_horizons().empty());  // The resync has not ended.
   CHECK(wires.get(b, "k") == "-");
   wires.stall(a, b, false);
   wires.run(5s);
