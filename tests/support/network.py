@@ -31,7 +31,7 @@ class Network:
     """Runs the relay on a thread of its own. The public methods are for one other thread."""
 
     def __init__(self) -> None:
-        # Holding the port at 127.0.0.1 keeps other runs on this machine from choosing the same one.
+        # Holding the port keeps other runs on this machine from choosing the same one.
         self._reservation = contextlib.ExitStack()
         self.port: int = self._reservation.enter_context(reserved_port())
         self._cut_off: set[int] = set()
