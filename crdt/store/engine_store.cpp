@@ -95,18 +95,17 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
         meta.as_of <= rules.unsafe_up_to &&
         !(block && rules_out_forgotten(shard.served(known, key, now), *block, gc_floor_));
     if (is_doubtful) block = {};
+    const Meta before = known ? shard.meta_of(key, known) : Meta{};
     const std::weak_ordering order =
-        known ? compare(as_incoming(shard.meta_of(key, known), known.block()), in) : std::weak_ordering::less;
+        known ? compare(as_incoming(before, known.block()), in) : std::weak_ordering::less;
     const bool wins = order < 0 || (order == 0 && block && lacks_value(shard, known, now));
     if (meta.stamp.origin != self() && rules.forwards) {
       shard.displaced().add(key.place, Hlc::at(now));
-    } else if (meta.stamp.origin != self() && wins && known) {
-      const Stamp held = shard.meta_of(key, known).stamp;
-      if (held.origin == self()) shard.displaced().add(key.place, held.hlc);
+    } else if (meta.stamp.origin != self() && wins && known && before.stamp.origin == self()) {
+      shard.displaced().add(key.place, before.stamp.hlc);
     }
     // An erase that loses against a later one still voids loads. Only a repetition of the held one does not.
-    if (is_tag_erase(meta) && (wins || shard.meta_of(key, known).version() != meta.version()))
-      note_tag_erase(meta);
+    if (is_tag_erase(meta) && (wins || before.version() != meta.version())) note_tag_erase(meta);
     const Streams streams = rules.streams();
     if (rules.confirms != Confirming{}) shard.prepare_confirming();
     if (wins) {

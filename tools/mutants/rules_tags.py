@@ -5,7 +5,7 @@ Each entry is the rule, the file, the text to replace, and its replacement.
 
 MUTANTS: list[tuple[str, str, str, str]] = [
     ("tags: an erase that arrives takes effect", "crdt/store/engine_store.cpp",
-     "      note_tag_erase(meta);", "      erased_tags_.note(tag_of(meta.hash), Hlc{});"),
+     "note_tag_erase(meta);", "erased_tags_.note(tag_of(meta.hash), Hlc{});"),
     ("tags: a displaced row folds into its cell", "crdt/shard/erased_tags.cpp",
      "  raise_to(bucket.folded[bucket.ids[lowest].load(std::memory_order_relaxed) % cells], displaced);\n",
      ""),
