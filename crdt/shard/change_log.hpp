@@ -15,8 +15,8 @@ namespace geolru::crdt {
 /// ring, its origin's `overrun` rises to cover it, so the ring can answer every peer that is not behind that stamp.
 class ChangeLog {
  public:
-  ChangeLog(std::size_t events, Origins& origins, Reserve& reserve)
-      : ring_{events}, origins_{origins}, unsent_{reserve}, displaced_{events} {}
+  ChangeLog(std::size_t events, std::size_t displaced_bytes, Origins& origins, Reserve& reserve)
+      : ring_{events}, origins_{origins}, unsent_{reserve}, displaced_{displaced_bytes} {}
 
   [[nodiscard]] const ChangeRing& ring() const { return ring_; }
   [[nodiscard]] UnsentValues& unsent() { return unsent_; }

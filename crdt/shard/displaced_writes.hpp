@@ -15,7 +15,8 @@ namespace geolru::crdt {
 
 class DisplacedWrites {
  public:
-  explicit DisplacedWrites(std::size_t cells) : size_{std::max<std::size_t>(cells, 512)} {}
+  explicit DisplacedWrites(std::size_t bytes)
+      : size_{std::clamp<std::size_t>(bytes / sizeof(std::uint32_t), 512, 1 << 16)} {}
 
   /// The first call allocates the table.
   [[gnu::noinline]] void add(Place place, Hlc stamp) {

@@ -26,7 +26,7 @@ Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Re
       erased_tags_{erased_tags},
       options_{options},
       index_{arena.table_pages()},
-      log_{options.ring_events, origins_, reserve},
+      log_{options.ring_events, options.displaced_bytes, origins_, reserve},
       ledger_{options_, origins_, log_.unsent(), reserve, arena},
       evictor_{options_, index_, hand_, copy_budget} {
   take_growth();

@@ -42,7 +42,8 @@ struct ShardOptions {
   bool counts_reads = false;
   std::uint64_t hash_seed = 0;
   Placement placement{0};
-  std::size_t check_interval = 0;  ///< Bytes that are written between two checks for compaction.
+  std::size_t check_interval = 0;   ///< Bytes that are written between two checks for compaction.
+  std::size_t displaced_bytes = 0;  ///< Size of the table of DisplacedWrites.
 
   [[nodiscard]] bool is_replicated() const { return ring_events != 0; }
   [[nodiscard]] KeyHash hash_of(const Block& block) const { return hash_key(block.key(), hash_seed); }

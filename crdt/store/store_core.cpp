@@ -31,6 +31,8 @@ std::size_t shards_for(const StoreOptions& options) {
   return std::bit_floor(std::clamp<std::size_t>(shards, 1, limits::shards_max));
 }
 
+constexpr std::size_t displaced_table_share = 256;
+
 /// A sixty-fourth of the capacity goes into rings.
 std::size_t ring_events_for(const StoreOptions& options, std::size_t shards) {
   if (!options.replicated) return 0;
@@ -99,7 +101,8 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
                            .counts_reads = count == 1,
                            .hash_seed = options.hash_seed,
                            .placement = placement_,
-                           .check_interval = options.capacity_bytes / check_interval_share / count};
+                           .check_interval = options.capacity_bytes / check_interval_share / count,
+                           .displaced_bytes = options.capacity_bytes / displaced_table_share / count};
   for (std::size_t i = 0; i < count; ++i) {
     shards_.push_back(
         std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_, erased_tags_, *copy_budget_));
