@@ -13,8 +13,11 @@ constexpr Ms acknowledgement_margin = timing::unreachable_after;
 /// Peers download a large value in chunks after they receive its record. If the value is evicted meanwhile,
 /// it stays in memory for between one and two times this duration.
 constexpr Ms large_value_hold{2'000};
-/// Nodes that start together behind a load balancer form separate groups at first, which merge within this time.
-constexpr Ms forming_time{10'000};
+/// Nodes that start together behind a load balancer form separate groups at first. The groups merge when a node
+/// dials the balancer again and happens to reach another group, so this time allows each node several dials.
+constexpr Ms forming_time = 3 * timing::shared_dial_first;
+/// After a listener's restart, the nodes that only dial are back within this time.
+constexpr Ms redialling_time{10'000};
 constexpr int tables_waiting_max = 32;
 
 }  // namespace
@@ -43,7 +46,7 @@ void Backlog::note_strangers(Now now) {
   const bool is_linked = !links_.established().empty();
   // Nodes that only dial hear of each other through a listener. So after a listener's restart, the members
   // that its first peers name may not be all, and it keeps every stub until the others have had time to dial.
-  awaits_diallers_ = is_linked && now.steady - started_at_ < forming_time &&
+  awaits_diallers_ = is_linked && now.steady - started_at_ < redialling_time &&
                      !links_.any_established([](const Link& link) { return !link.peer().address.empty(); });
   has_linked_ = has_linked_ || is_linked;
   if (std::exchange(is_linked_, is_linked) && !is_linked && !options_.seeds.empty()) {

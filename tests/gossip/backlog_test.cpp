@@ -199,7 +199,7 @@ TEST_CASE_METHOD(Cluster, "backlog: groups that start behind a balancer keep stu
   wires.cut(healthy, second);
   write_values(healthy);
   erase_many(second);
-  run(3s);
+  run(GENERATE(3s, 20s));  // A group that is linked dials the balancer again after 5 to 15 s.
   CHECK(reserve_of(second) != 0);
   wires.heal();
   run(30s);
