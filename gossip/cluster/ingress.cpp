@@ -52,7 +52,7 @@ void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut,
   for (auto& [region, ranked] : ranking_) {
     if (cut.contains(region)) continue;
     const Origin senior = senior_reader(now, ranked, standing);
-    if (senior != Origin::none && standing(senior) == Standing::losing && now >= next_demotion_at_)
+    if (senior != Origin::none && standing(senior) == Standing::losing && may_demote(now, senior))
       demote(now, senior, ranked, standing);
     choose(now, ranked, senior, standing, chosen);
   }
@@ -79,6 +79,13 @@ Origin Ingresses::senior_reader(SteadyMs now, const std::vector<Origin>& ranked,
     if (senior == Origin::none || since < trials_[senior].reads_since) senior = member;
   }
   return senior != Origin::none ? senior : waiting;
+}
+
+/// Demotions are rare, since each repeats a part of the backlog. One whose successor never began to read is retried.
+bool Ingresses::may_demote(SteadyMs now, Origin relay) const {
+  const auto demoted = demoted_at_.find(relay);
+  const bool has_failed = demoted != demoted_at_.end() && trials_.at(relay).reads_since == SteadyMs::max();
+  return now >= (has_failed ? demoted->second + dial_timeout : next_demotion_at_);
 }
 
 /// Chooses a successor for the relay, which takes over as soon as it reads.

@@ -66,6 +66,7 @@ class Ingresses {
   };
   [[nodiscard]] Origin senior_reader(SteadyMs now, const std::vector<Origin>& ranked,
                                      const std::function<Standing(Origin)>& standing);
+  [[nodiscard]] bool may_demote(SteadyMs now, Origin relay) const;
   void demote(SteadyMs now, Origin relay, std::vector<Origin>& ranked,
               const std::function<Standing(Origin)>& standing);
   void choose(SteadyMs now, const std::vector<Origin>& ranked, Origin senior,

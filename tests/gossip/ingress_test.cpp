@@ -183,6 +183,23 @@ TEST_CASE("ingress: who is gone is not tried while others are there, and all are
   CHECK(tried.size() == 4);
 }
 
+TEST_CASE("ingress: one that loses ground is replaced, also if the first link to its successor fails",
+          "[ingress]") {
+  Cluster cluster{2};
+  const Origin thin = cluster.settle();
+  const Origin other = thin == Origin{2} ? Origin{3} : Origin{2};
+  cluster.standings[thin] = Standing::losing;
+  REQUIRE(cluster.choose().size() == 2);
+  cluster.lose(other);
+  REQUIRE(cluster.chosen() == thin);
+  cluster.now += Ingresses::dial_timeout;
+  REQUIRE(cluster.choose().size() == 2);
+  cluster.standings[other] = Standing::losing;
+  CHECK(cluster.chosen() == other);
+  cluster.now += Ingresses::demotions_apart / 2;
+  CHECK(cluster.chosen() == other);
+}
+
 TEST_CASE("ingress: the only one there is is not given a rest", "[ingress]") {
   Cluster cluster{1};
   const Origin only = cluster.settle();
