@@ -146,8 +146,9 @@ void Auditor::finish(Now now, Link& link, Summing& summing) {
   begin_list(now, link.id, audit.range, unequal, true);
 }
 
-void Auditor::finish(Now, Link& link, Listing& listing) {
+void Auditor::finish(Now now, Link& link, Listing& listing) {
   crdt::AuditList& list = listing.scan;
+  digests_.send(now, link, Request::nothing);  // The peer needs current watermarks to recognise orphans.
   outbox_.send(link, Versions{.range = list.range,
                               .parts = std::move(list.parts),
                               .answer = listing.answer,
@@ -200,8 +201,10 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
   for (const crdt::Incoming& record : versions.records) {
     const auto& [hlc, origin] = record.meta.stamp;
     const bool is_covered = hlc <= watermarks_.of(origin);
-    // A write above this node's watermark is still on its way, unless its origin has died.
-    if ((!is_covered && !replica_.is_stalled(now, origin)) || !lacks(now, record.meta)) continue;
+    // A write above this node's watermark is still on its way, unless its origin has died. If the peer's watermark
+    // covers the write, a push brings it at the pace of the link.
+    const bool is_orphan = replica_.is_stalled(now, origin) && hlc > link.progress.watermarks().find(origin);
+    if ((!is_covered && !is_orphan) || !lacks(now, record.meta)) continue;
     orphans += is_covered ? 0 : 1;
     fetch.wanted.push_back({record.meta.hash, record.meta.version()});
   }

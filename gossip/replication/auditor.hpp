@@ -17,9 +17,10 @@ namespace geolru::gossip {
 
 class Auditor : Component {
  public:
-  Auditor(Context& context, Now now, Replica& replica, const Watermarks& watermarks, const Inflow& inflow,
-          const CatchUpClient& catch_up_client, Transfers& transfers)
+  Auditor(Context& context, Now now, Digests& digests, Replica& replica, const Watermarks& watermarks,
+          const Inflow& inflow, const CatchUpClient& catch_up_client, Transfers& transfers)
       : Component{context},
+        digests_{digests},
         replica_{replica},
         watermarks_{watermarks},
         inflow_{inflow},
@@ -82,6 +83,7 @@ class Auditor : Component {
   void begin_list(Now now, LinkId link, const crdt::AuditRange& range, const crdt::Parts& parts, bool answer);
   [[nodiscard]] bool lacks(Now now, const crdt::Meta& meta);
 
+  Digests& digests_;
   Replica& replica_;
   const Watermarks& watermarks_;
   const Inflow& inflow_;

@@ -250,7 +250,7 @@ void Sender::consider_push(Now now, Link& link, Origin wanted) {
       // A dead node's last writes lie above its final watermark, so watermarks cannot show whether the peer
       // has them. Push those writes once.
       if (!is_stalled) continue;
-      const auto summary = store_.orphan_summary(origin, ours);
+      const auto summary = store_.orphan_summary(origin, std::max(ours, theirs));
       if (summary.empty() || pushes_.has_sent(link, origin, summary)) continue;
     }
     start_catch_up(now, link, {}, CatchUpKind::push);
