@@ -272,13 +272,15 @@ class Siege {
       case 11:
         return claim();
       case 13:
-        return Receipt{.bytes = number()};
+        return Receipt{.bytes = number(), .sent_at = static_cast<std::uint32_t>(number())};
       case 14:
         return WatermarkRequest{.write = {hlc(), origin()}};
       case 15:
         return handover();
       case 16:
-        return CatchUpNotice{.is_complete = input_.flag(), .is_settled = input_.flag()};
+        return CatchUpNotice{.is_complete = input_.flag(),
+                             .is_settled = input_.flag(),
+                             .round_bytes = static_cast<std::uint32_t>(number())};
       case 17:
         return Candidacy{static_cast<Rank>(input_.next() % 4), number() & 3, number() & 3, hlc(),
                          input_.flag()};

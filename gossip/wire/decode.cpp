@@ -179,8 +179,14 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .awaits_value = Hlc{from.getAwaitsValue()}};
 }
 
+Receipt decode_one(schema::Receipt::Reader from) {
+  return {.bytes = from.getBytes(), .sent_at = from.getSentAt()};
+}
+
 CatchUpNotice decode_one(schema::CatchUpNotice::Reader from) {
-  return {.is_complete = from.getIsComplete(), .is_settled = from.getIsSettled()};
+  return {.is_complete = from.getIsComplete(),
+          .is_settled = from.getIsSettled(),
+          .round_bytes = from.getRoundBytes()};
 }
 
 Acknowledgements decode_one(schema::Acknowledgements::Reader from) {
@@ -398,7 +404,7 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
     case schema::Message::VERSIONS:
       return decode_one(reading.inspect(root.getVersions()), reading);
     case schema::Message::RECEIPT:
-      return Receipt{reading.inspect(root.getReceipt()).getBytes()};
+      return decode_one(reading.inspect(root.getReceipt()));
     case schema::Message::WATERMARK_REQUEST:
       return WatermarkRequest{stamp(reading.inspect(root.getWatermarkRequest()))};
     case schema::Message::HANDOVER:

@@ -323,7 +323,10 @@ Frame encode_one(const Refused& refused) {
 }
 
 Frame encode_one(const Receipt& receipt) {
-  return build_packed(&Root::initReceipt, 0, [&](auto to) { to.setBytes(receipt.bytes); });
+  return build_packed(&Root::initReceipt, 0, [&](auto to) {
+    to.setBytes(receipt.bytes);
+    to.setSentAt(receipt.sent_at);
+  });
 }
 
 Frame encode_one(const WatermarkRequest& request) {
@@ -481,6 +484,7 @@ Frame encode_one(const CatchUpNotice& notice) {
   return build_packed(&Root::initCatchUpNotice, 0, [&](auto to) {
     to.setIsComplete(notice.is_complete);
     to.setIsSettled(notice.is_settled);
+    to.setRoundBytes(notice.round_bytes);
   });
 }
 

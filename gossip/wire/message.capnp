@@ -245,6 +245,7 @@ struct Refused {
 
 struct Receipt {
   bytes @0 :UInt64;     # Total size of the frames that the sender has read on this link, headers included.
+  sentAt @1 :UInt32;    # Since protocol 10. The sender's steady clock in milliseconds, which wraps around, or 0.
 }
 
 struct Fetch {
@@ -418,6 +419,7 @@ struct CatchUpNotice {
 
   isComplete @0 :Bool;  # The catch-up has ended. The receiver invites a push from the sender.
   isSettled @1 :Bool;   # Since protocol 10. The catch-up has run for too long to give way to a new one.
+  roundBytes @2 :UInt32;  # Since protocol 10. The bytes that the catch-up has brought in the last 200 ms.
 }
 
 # The remaining messages pass only between neighbours. Their UInt8 fields hold the enumerators of

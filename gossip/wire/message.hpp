@@ -264,7 +264,8 @@ struct Refused {
 /// Tells a peer how many of its bytes have been read. The peer uses this to limit the rate of a catch-up, and
 /// to check that the node which relays its writes is alive.
 struct Receipt {
-  std::uint64_t bytes = 0;  ///< Total size of the frames read, headers included.
+  std::uint64_t bytes = 0;    ///< Total size of the frames read, headers included.
+  std::uint32_t sent_at = 0;  ///< The sender's steady clock in milliseconds, which wraps around, or 0.
 };
 
 /// Asks for an immediate Heartbeat whose watermark includes `write`, instead of waiting for the periodic one.
@@ -454,6 +455,7 @@ using ReceivedHandover = BasicHandover<crdt::Incoming>;  ///< Keys and values po
 struct CatchUpNotice {
   bool is_complete = false;  ///< The catch-up has ended, so the receiver should now invite a push.
   bool is_settled = false;   ///< The catch-up has run for so long that it does not give way to a new one.
+  std::uint32_t round_bytes = 0;  ///< The bytes that the catch-up has brought in the last round.
 };
 
 using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,

@@ -232,7 +232,7 @@ inline std::vector<Message> all() {
       Refused{.stream = 5, .stamp = {hlc(77), origin(6)}, .wait_ms = 88},
       Records{.early = true, .records = plain_records(2).records},
       Records{.stream = 2, .wants_receipt = true, .records = plain_records(1).records},
-      Receipt{.bytes = 123'456'789'012},
+      Receipt{.bytes = 123'456'789'012, .sent_at = 4'000'000'000},
       WatermarkRequest{.write = {hlc(78), origin(6)}},
       Handover{.held = {.owners = 0x0123456789abcdef, .up_to = hlc(7)}},
       Handover{.kind = HandoverKind::offer, .marks = {true}, .records = {stub({hlc(7), origin(7)}, 7)}},
@@ -244,7 +244,7 @@ inline std::vector<Message> all() {
       Handover{.kind = HandoverKind::spare, .records = plain_records(2).records},
       Handover{.kind = HandoverKind::lacks, .marks = {true, false}},
       CatchUpNotice{.is_complete = true},
-      CatchUpNotice{.is_settled = true},
+      CatchUpNotice{.is_settled = true, .round_bytes = 70'000},
       ListKeys{.id = 3, .position = 1ULL << 50, .count = 100, .prefix = "page:"},
       KeyList{.id = 3, .next = 7, .entries = {{"page:1", Ms{5'000}, 9, true}, {"", Ms{1}, 0, false}}},
       Acknowledgements{.awaited = hlc(79)},
@@ -540,7 +540,7 @@ class Text {
     for (const bool mark : m.marks) line(mark);
     add(m.records);
   }
-  void add(const CatchUpNotice& m) { line("catchUpNotice", m.is_complete, m.is_settled); }
+  void add(const CatchUpNotice& m) { line("catchUpNotice", m.is_complete, m.is_settled, m.round_bytes); }
   void add(const Candidacy& m) {
     line("candidacy", static_cast<int>(m.rank), m.term, m.yields_to, m.after.raw, m.is_joining);
   }
@@ -612,7 +612,7 @@ class Text {
     line("readReport");
     for (const crdt::KeyHash hash : m.hashes) line(static_cast<std::uint64_t>(hash));
   }
-  void add(const Receipt& m) { line("receipt", m.bytes); }
+  void add(const Receipt& m) { line("receipt", m.bytes, m.sent_at); }
   void add(const WatermarkRequest& m) { line("watermarkRequest", m.write.hlc.raw, n(m.write.origin)); }
   void add(const Refused& m) { line("refused", m.stream, m.stamp.hlc.raw, n(m.stamp.origin), m.wait_ms); }
 
