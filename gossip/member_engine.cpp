@@ -258,7 +258,7 @@ void MemberEngine::on_round(Now now) {
   replication_.backlog.update_acknowledged(now);
   cluster_.roster.spread_news();
   replication_.sender.begin_round(now, false);
-  replication_.receiver.on_tick();
+  replication_.receiver.on_tick(now);
   replication_.transfers.on_tick(now);
   fetcher_.on_round(now);
   fetch_server_.on_round();

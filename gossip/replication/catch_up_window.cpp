@@ -24,7 +24,7 @@ bool CatchUpWindow::is_open(Now now, For use) const {
   if (use == For::early) return in_flight_ < size_ || early_in_flight_ < size_ - size_ / 3;
   // The size of a window that was hardly used says nothing about the line, so a late receipt closes it.
   const SteadyMs oldest = awaited_.front().sent_at;
-  if (filled_at_ < oldest && now.steady - oldest > shortest_ + queue_time) return in_flight_ < size_min;
+  if (filled_at_ < oldest && now.steady - oldest > path_ + queue_time) return in_flight_ < size_min;
   return in_flight_ < size_ || in_flight_ - early_in_flight_ < size_ / 3;
 }
 
@@ -54,12 +54,33 @@ void CatchUpWindow::on_receipt_requested(Now now, std::uint64_t end) {
   if (in_flight_ >= size_ / 2) filled_at_ = now.steady;
 }
 
-void CatchUpWindow::on_receipt(SteadyMs now, std::uint64_t bytes) {
+/// Returns how long the records have waited in queues on their way to the peer. A queue on the way back is no
+/// reason to send less, or a backlog in one direction would starve the other. So the delay is measured one way, by
+/// both clocks, and compared with the least such delay (as in LEDBAT, RFC 6817). Probes correct the clocks' drift.
+Ms CatchUpWindow::measure_queue(const Sent& sent, std::uint32_t read_at, Ms round_trip) {
+  const std::uint32_t delay = read_at - wrapped(sent.sent_at);
+  Ms queue =
+      std::clamp(Ms{static_cast<std::int32_t>(delay - least_delay_.value_or(delay))}, Ms{0}, round_trip);
+  if (sent.is_probe) queue -= std::min(queue, shortest_ + 2 * queue_time);
+  least_delay_ = delay - static_cast<std::uint32_t>(queue.count());
+  return queue;
+}
+
+/// With a backlog in both directions, the queue on the way back comes and goes. The window covers its recent peak.
+void CatchUpWindow::measure_path(SteadyMs now, Ms path, bool is_probe) {
+  const Ms decay = (now - delivered_.at + Ms{3}) / 4;
+  const Ms peak = shortest_ == timing::round_trip_max ? path : path_ - decay;
+  shortest_ = is_probe ? path : std::min(shortest_, path);
+  path_ = std::max(path, std::min(peak, shortest_ + 2 * queue_time));
+}
+
+void CatchUpWindow::on_receipt(SteadyMs now, std::uint64_t bytes, std::uint32_t sent_at) {
   for (; !awaited_.empty() && awaited_.front().end <= bytes; awaited_.pop_front()) {
     const Sent& sent = awaited_.front();
     const Ms round_trip = now - sent.sent_at;
-    shortest_ = std::min(round_trip, sent.is_probe ? 2 * (shortest_ + queue_time) : shortest_);
-    has_queue_ = round_trip > shortest_ + queue_time / 2;
+    const Ms queue = measure_queue(sent, sent_at != 0 ? sent_at : wrapped(now), round_trip);
+    measure_path(now, round_trip - queue, sent.is_probe);
+    has_queue_ = queue > queue_time / 2;
     resize(now, sent);
     in_flight_ -= sent.bytes;
     early_in_flight_ -= sent.early_bytes;
@@ -71,7 +92,7 @@ void CatchUpWindow::resize(SteadyMs now, const Sent& sent) {
   // On a long path, a lost packet delays the receipts behind it by further round trips, which must not look like a
   // queue. A small window has no time to spare for that, since each of its frames takes long.
   const Ms queue = size_ >= 2 * size_initial ? std::clamp(4 * shortest_, queue_time, Ms{400}) : queue_time;
-  const Ms allowed = shortest_ + queue, elapsed = std::max(now - sent.delivered.at, Ms{1});
+  const Ms allowed = path_ + queue, elapsed = std::max(now - sent.delivered.at, Ms{1});
   // This bonus favours small windows, so links that share a queue converge to equal rates. Doubling it gives a
   // link that is busy with early changes four such shares.
   const auto bonus = static_cast<std::size_t>(std::sqrt(static_cast<double>(size_) * 1024));
@@ -79,6 +100,9 @@ void CatchUpWindow::resize(SteadyMs now, const Sent& sent) {
                              (early_in_flight_ >= size_ / 2 ? 2 * bonus : bonus);
   // Without a queue, a low rate only means that there was little to send.
   if (target < size_ && now - sent.sent_at <= allowed) return;
+  // If the window leaves in bursts, the first frames of each meet no queue, although the last ones wait long.
+  if (now - sent.sent_at > allowed + queue) overfull_at_ = now;
+  if (target > size_ && sent.sent_at < overfull_at_) return;
   // The window at most triples in a round trip, since a short burst says little about the bandwidth.
   const std::size_t most = filled_at_ >= sent.sent_at ? size_max : std::max(size_, size_initial);
   // Shrinking below the bytes in flight would hold nothing more back, and the next receipts may show a higher rate.

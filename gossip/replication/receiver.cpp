@@ -87,23 +87,25 @@ std::optional<Refusal> Receiver::refusal_of(crdt::KeyHash hash) const {
   return it == refusals_.end() ? std::nullopt : std::optional{*it};
 }
 
-void Receiver::send_receipt(Link& link) {
+void Receiver::send_receipt(Now now, Link& link) {
   streams_[link].receipt_due = false;
-  if (outbox_.can_send(link, Priority::control)) return outbox_.send(link, Receipt{link.activity.bytes_in()});
+  const Receipt receipt{link.activity.bytes_in(),
+                        link.speaks_replays() ? CatchUpWindow::wrapped(now.steady) : 0};
+  if (outbox_.can_send(link, Priority::control)) return outbox_.send(link, receipt);
   Outbox::defer(link).receipt = true;
 }
 
-void Receiver::on_tick() {
+void Receiver::on_tick(Now now) {
   for (const auto& [origin, link] : links_.established()) {
     const bool may_relay = link->speaks_receipts() && (!link->is_near() || link->peer().address.empty());
     if (may_relay && (streams_[*link].receipt_due || link->activity.heard_at() > link->activity.framed_at()))
-      send_receipt(*link);
+      send_receipt(now, *link);
   }
 }
 
 Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& received) {
   streams_[link].receipt_due = true;
-  if (received.wants_receipt) send_receipt(link);
+  if (received.wants_receipt) send_receipt(now, link);
   if (!received.early) {
     const std::uint32_t stream = received.stream != 0 ? received.stream : link.streams.announced_stream();
     if (skips(link, stream)) return Ok{};

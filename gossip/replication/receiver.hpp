@@ -43,11 +43,11 @@ class Receiver : Component {
   void on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat);
   /// Called every round. Reports the number of bytes read to each peer that has sent data and may be using
   /// this node to relay its writes.
-  void on_tick();
+  void on_tick(Now now);
 
   // Each of these sends its message, or defers it while the send window is full.
   void send_refused(Link& link, const Refused& refused);
-  void send_receipt(Link& link);
+  void send_receipt(Now now, Link& link);
   void send_acknowledgements(Now now, Link& link);
 
   /// Returns the number of heartbeats received. Each may have moved a watermark or an acknowledgement.

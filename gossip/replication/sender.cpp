@@ -68,7 +68,7 @@ void Sender::on_refused(Now now, Link& link, const Refused& refused) {
 
 void Sender::on_receipt(Now now, Link& link, const Receipt& receipt) {
   link.receipts.on_receipt(now.steady, receipt.bytes);
-  streams_[link].window.on_receipt(now.steady, receipt.bytes);
+  streams_[link].window.on_receipt(now.steady, receipt.bytes, receipt.sent_at);
   if (link.streams.out() == Link::Out::scanning || link.is_paced()) pump(now, link);
 }
 

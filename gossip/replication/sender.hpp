@@ -142,7 +142,7 @@ class Sender : Component {
   void watch_backlog(Now now, Link& link);
 
   void abandon_scan(Link& link);
-  void prepare_lanes(Link& link, bool is_first_attempt);
+  void prepare_lanes(Now now, Link& link, bool is_first_attempt);
   void scan_early(Now now, Link& link);
   void pump_scan(Now now, Link& link);
   void finish_scan(Now now, Link& link);

@@ -80,12 +80,12 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
     stop_stream(now, link);
     return;
   }
-  prepare_lanes(link, resume_token.empty());
+  prepare_lanes(now, link, resume_token.empty());
   pump(now, link);
 }
 
 /// Called when a catch-up has been announced. The peer may have refused the early changes of earlier streams.
-void Sender::prepare_lanes(Link& link, bool is_first_attempt) {
+void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   OutboundStream& stream = streams_[link];
   CatchUpScan& catch_up = scans_[link];
   stream.covered = link.progress.watermarks().find(store_.self());
@@ -94,8 +94,13 @@ void Sender::prepare_lanes(Link& link, bool is_first_attempt) {
   if (!has_lanes(link) || !is_first_attempt) return;
   const bool is_replay = catch_up.kind == CatchUpKind::replay;
   catch_up.promised = is_replay ? Stamps{{store_.self(), watermarks_.of(store_.self())}} : watermarks_.all();
-  const Ms lag = store_.newest(store_.self()).ms() - stream.covered.ms();
-  if (is_replay && !stream.covered.is_zero() && lag > timing::stream_gap) stream.window.start_slowly();
+  // After a cut, many scans begin at once, and the first window of a cancelled one is wasted.
+  const bool has_backlog = std::ranges::any_of(catch_up.promised, [&](const auto& row) {
+    const Hlc theirs = link.progress.watermarks().find(row.first);
+    return !theirs.is_zero() && row.second.ms() - theirs.ms() > timing::stream_gap &&
+           store_.newest(row.first).ms() - theirs.ms() > timing::stream_gap;
+  });
+  if (has_backlog) stream.window.start_slowly(now.steady);
   // A second scan would not pay for a push, which is mostly short, nor for a peer that has nothing to invalidate.
   if (catch_up.kind == CatchUpKind::push || (!is_replay && stream.covered.is_zero())) return;
   catch_up.early_scan = catch_up.scan;

@@ -81,7 +81,7 @@ void Sessions::resume(Now now, Link& link) {
   if (deferred.request) replication_.catch_up_client.request_again(now, link);
   if (deferred.report) replication_.digests.send_note(link, Request::report);
   if (deferred.digest) replication_.digests.send(now, link, Request::nothing);
-  if (deferred.receipt) replication_.receiver.send_receipt(link);
+  if (deferred.receipt) replication_.receiver.send_receipt(now, link);
   if (deferred.heartbeat) replication_.receiver.send_acknowledgements(now, link);
   for (const crdt::KeyHash hash : deferred.ended_leases) leases_.send_deferred_end(now, hash, link);
   for (const Frame& frame : deferred.frames) outbox_.send_or_defer(link, frame);
