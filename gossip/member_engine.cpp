@@ -71,6 +71,7 @@ struct MemberEngine::Dispatch {
   }
   void operator()(const Heartbeat& heartbeat) const {
     r.receiver.on_heartbeat(now, link, heartbeat);
+    if (heartbeat.complete) r.invitations.on_catch_up_ended(now, link);
     r.spare_sender.on_heartbeat(link, heartbeat);
     s.deciding_.waiters().on_heartbeat(link);
   }

@@ -1,6 +1,7 @@
 #include "gossip/replication/invitations.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 namespace geolru::gossip {
 
@@ -25,15 +26,31 @@ void Invitations::gossip(Now now) {
   digests_.send(now, link, declines ? Request::nothing : Request::push);
 }
 
-void Invitations::on_round(Now now) {
+/// Returns a link to another region on which a push is arriving, or null.
+const Link* Invitations::pushing_link() const {
   for (const auto& [origin, link] : links_.established()) {
-    if (link->is_near() || link->streams.in() == Link::In::requested || !client_.is_receiving(*link))
-      continue;
-    // A push replaces its sender's stream, so it repeats only the backlog of other writers.
-    if (cluster_.inflow.is_any_late_but(origin))
-      rests_until_ = std::max(rests_until_, now.steady) + 3 * timing::round_interval;
-    return;
+    if (!link->is_near() && link->streams.in() != Link::In::requested && client_.is_receiving(*link))
+      return link;
   }
+  return nullptr;
+}
+
+void Invitations::on_round(Now now) {
+  const Link* const pushing = pushing_link();
+  if (pushing == nullptr) return take_detours(now);
+  // A push replaces its sender's stream, so it repeats only the backlog of other writers.
+  if (cluster_.inflow.is_any_late_but(pushing->peer().origin))
+    rests_until_ = std::max(rests_until_, now.steady) + 3 * timing::round_interval;
+}
+
+/// The line is idle until the next push begins. At a high load, each pause lengthens the pushes several times over.
+void Invitations::on_catch_up_ended(Now now, const Link& link) {
+  if (link.is_near()) return;
+  last_source_ = link.peer().origin;
+  if (has_detour_ && pushing_link() == nullptr) take_detours(now);
+}
+
+void Invitations::take_detours(Now now) {
   if (!client_.ever_caught_up() || now.steady < next_detour_at_) return;
   next_detour_at_ = now.steady + timing::detour_interval;
   const bool awaits_backlog = cluster_.inflow.awaits_backlog(now);
@@ -97,8 +114,13 @@ Link* Invitations::source_for(Now now, const Member& writer) {
   const bool awaits_backlog = cluster_.inflow.awaits_backlog(now);
   const Hlc ours = cluster_.watermarks.of(writer.origin);
   const bool has_advanced = cluster_.watermarks.stalled_for(writer.origin, now.steady) < timing::stream_gap;
+  // The source of the last push knows what it has sent beyond its watermarks, which another would send again.
+  const auto merit = [&](const Link& link) {
+    return std::tuple{link.is_near(), link.peer().origin == last_source_,
+                      link.progress.watermarks().find(writer.origin)};
+  };
   Link* preferred = nullptr;
-  Link* informed = nullptr;  // The other peer with the latest news.
+  Link* informed = nullptr;  // The other peer with news that has the highest merit.
   std::vector<Link*> others;
   for (const auto& [origin, link] : links_.established()) {
     if (now.steady - link->activity.heard_at() >= timing::stream_gap) continue;
@@ -110,11 +132,7 @@ Link* Invitations::source_for(Now now, const Member& writer) {
       if (preferred == nullptr) preferred = link;
     } else if (!link->is_near() || writer.region == options_.region) {
       others.push_back(link);
-      if (is_informed &&
-          (informed == nullptr ||
-           std::pair{link->is_near(), known} >
-               std::pair{informed->is_near(), informed->progress.watermarks().find(writer.origin)}))
-        informed = link;
+      if (is_informed && (informed == nullptr || merit(*link) > merit(*informed))) informed = link;
     }
   }
   // The preferred neighbour is passed over only if it has long lacked what this node gets from elsewhere.

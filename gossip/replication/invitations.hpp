@@ -20,8 +20,12 @@ class Invitations : Component {
   void gossip(Now now);
   /// Called every round. Takes the detours that are due.
   void on_round(Now now);
+  /// Called when a catch-up or a push from the peer has ended.
+  void on_catch_up_ended(Now now, const Link& link);
 
  private:
+  void take_detours(Now now);
+  [[nodiscard]] const Link* pushing_link() const;
   [[nodiscard]] bool is_wanted(Now now, const Member& writer) const;
   [[nodiscard]] bool has_detour(Now now, Origin writer) const;
   [[nodiscard]] bool has_news(const Link& link, Origin writer) const;
@@ -31,7 +35,8 @@ class Invitations : Component {
   const ClusterState& cluster_;
   Digests& digests_;
   const CatchUpClient& client_;
-  bool has_detour_ = false;  // Some detour works, and a push from a second source would repeat it.
+  bool has_detour_ = false;            // Some detour works, and a push from a second source would repeat it.
+  Origin last_source_ = Origin::none;  // The peer in another region whose catch-up or push ended last.
   SteadyMs next_detour_at_{};
   SteadyMs rests_until_{};  // Until then, no detour adds to a backlog.
 };
