@@ -94,6 +94,7 @@ struct MemberEngine::Dispatch {
     s.leases_.on_claim(now, link, claim);
   }
   void operator()(const CatchUpNotice& notice) const {
+    if (!link.is_near()) return r.sender.on_postponed(now, link, notice);
     r.catch_up_client.region_source().on_notice(now, link, notice);
   }
   void operator()(const ReceivedHandover& message) const {

@@ -2,6 +2,8 @@
 // changes overtake bulk values. Plain values and pure functions.
 #pragma once
 
+#include <algorithm>
+
 #include "crdt/key_rules.hpp"
 #include "crdt/shard/scan.hpp"
 
@@ -13,17 +15,31 @@ struct EarlyProgress {
   RingCursor cursor;
   std::vector<std::uint64_t> from;  ///< The lane has passed every event from here up to `cursor.next`.
   Origin writer{};
-  std::vector<Hlc>
-      since;  ///< In each shard, the lane has passed the writes of `writer` from here to `up_to`.
+  /// In each shard, the lane has passed the writes of `writer` from here to `up_to`.
+  std::vector<Hlc> since;
   Hlc up_to;
   Stamps scanned;  ///< A scan for early changes has passed the writes up to these stamps.
+  /// For each shard, further spans (first, second] in which the writes of `writer` were passed.
+  std::vector<std::vector<std::pair<Hlc, Hlc>>> spans;
+
+  /// Keeps a span, unless the shard has too many. Forgetting one only makes its writes cross again.
+  void add_span(std::size_t shard, Hlc above, Hlc last) {
+    constexpr std::size_t spans_max = 32;
+    spans.resize(since.size());
+    std::erase_if(spans[shard], [&](const auto& span) { return above <= span.first && span.second <= last; });
+    if (above < last && spans[shard].size() < spans_max) spans[shard].emplace_back(above, last);
+  }
 
   [[nodiscard]] bool has_passed(std::size_t shard, std::uint64_t event) const {
     return from[shard] <= event && event < cursor.next[shard];
   }
   [[nodiscard]] bool has_passed(std::size_t shard, const Stamp& write) const {
-    return (write.origin == writer && since[shard] < write.hlc && write.hlc <= up_to) ||
-           write.hlc <= find_stamp(scanned, write.origin);
+    if (write.hlc <= find_stamp(scanned, write.origin)) return true;
+    if (write.origin != writer) return false;
+    const auto holds = [&](const std::pair<Hlc, Hlc>& span) {
+      return span.first < write.hlc && write.hlc <= span.second;
+    };
+    return holds({since[shard], up_to}) || (!spans.empty() && std::ranges::any_of(spans[shard], holds));
   }
 };
 
@@ -37,9 +53,10 @@ struct Lane {
       nullptr;  ///< If set, omits the erases and values that this early lane has sent.
   /// An erase that a bulk value has replaced travels early as the stub of that value.
   bool sends_stubs = false;
+  std::size_t value_bytes_max = early_value_bytes_max;  ///< Longer values are bulk, unless they are sessions.
 
   [[nodiscard]] bool is_bulk(const Block& block) const {
-    return block.value().size() > early_value_bytes_max &&
+    return block.value().size() > value_bytes_max &&
            (is_large(block) || rules->of(block.key()) != KeyRule::session);
   }
 };

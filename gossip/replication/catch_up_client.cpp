@@ -8,6 +8,8 @@ namespace geolru::gossip {
 void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
   region_source_.on_neighbour_sends(now, link);
   requests_[link].is_of_joiner = link.roles.is_joining();
+  requests_[link].is_cancelled = false;
+  requests_[link].advanced_at = now.steady;
   if (digest.replays && !digest.resumes) {
     const Origin writer = link.peer().origin;
     requests_[link].current = CatchUp{.replay = true,
@@ -36,8 +38,10 @@ void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
 }
 
 void CatchUpClient::on_records(Now now, const Link& link) {
+  requests_[link].advanced_at = now.steady;
   if (is_receiving(link)) region_source_.on_neighbour_sends(now, link);
-  if (link.streams.in() != Link::In::requested || requests_[link].is_replay) return;
+  if (link.streams.in() != Link::In::requested || requests_[link].is_cancelled || requests_[link].is_replay)
+    return;
   claim_source(now, link, timing::catch_up_stall);
 }
 
@@ -45,29 +49,40 @@ void CatchUpClient::on_round(Now now) {
   is_due_ = true;
   region_source_.on_tick(now);
   for (const auto& [origin, link] : links_.established()) {
-    CatchUpRequest& state = requests_[*link];
-    if (link->is_near() || now.steady - link->activity.heard_at() >= timing::stream_gap) continue;
-    const bool may_tell = link->speaks_replays() && outbox_.can_send(*link, Priority::control);
-    // While this node copies from a neighbour, another relay serves the writer better.
-    const Link* const source = has_other_source(now, *link) ? links_.with(source_.peer) : nullptr;
-    const bool awaits_region = region_source_.is_taken(now) || (source != nullptr && !source->is_near());
-    if (may_tell && state.deferred_at && link->relays() && awaits_region)
-      outbox_.send(*link, CatchUpNotice{});
-    if (!is_receiving(*link) || state.current->replay || state.current->resync) continue;
-    const Ms age = now.steady - state.began_at;
-    state.is_for_region =
-        state.is_for_region || age >= timing::catch_up_stall + 2 * link->clock.least_round_trip();
-    if (!state.is_for_region) continue;
-    const bool is_settled = age >= timing::lag_worth_pushing;
-    claim_source(now, *link, timing::catch_up_stall);
-    if (may_tell && (region_source_.must_give_way(now, is_settled) ||
-                     (source != nullptr && requests_[*source].is_for_region))) {
-      Digest digest = digests_.without_rows(*link, Request::nothing);
-      digest.cancels = true;
-      outbox_.send(*link, digest);
-    } else {
-      region_source_.on_progress(now, is_settled);
-    }
+    if (!link->is_near() && now.steady - link->activity.heard_at() < timing::stream_gap)
+      coordinate(now, *link);
+  }
+}
+
+/// Lets one large catch-up from another region go on for the whole region, and cancels or postpones the others.
+void CatchUpClient::coordinate(Now now, Link& link) {
+  CatchUpRequest& state = requests_[link];
+  const bool may_tell = link.speaks_replays() && outbox_.can_send(link, Priority::control);
+  // While this node copies from a neighbour, another relay serves the writer better.
+  const Link* const source = has_other_source(now, link) ? links_.with(source_.peer) : nullptr;
+  const bool awaits_region = region_source_.is_taken(now) || (source != nullptr && !source->is_near());
+  if (may_tell && (state.deferred_at || state.is_cancelled) && link.relays() && awaits_region)
+    region_source_.postpone(link);
+  if (!is_receiving(link) || state.current->replay || state.current->resync || state.is_cancelled) return;
+  const Ms age = now.steady - state.began_at;
+  state.is_for_region =
+      state.is_for_region || age >= timing::catch_up_stall + 2 * link.clock.least_round_trip();
+  const bool is_settled = age >= timing::lag_worth_pushing;
+  state.is_cancelled = may_tell && state.is_for_region &&
+                       (region_source_.must_give_way(now, is_settled) ||
+                        (source != nullptr && requests_[*source].is_for_region));
+  if (may_tell && (state.is_cancelled || age >= timing::round_interval)) {
+    // The sender's scan skips the writes that these watermarks cover.
+    Digest digest = digests_.without_rows(link, Request::nothing);
+    digest.cancels = state.is_cancelled;
+    digests_.complete(now, link, digest);
+  }
+  if (state.is_cancelled) {
+    state.is_for_region = false;
+    claim_source(now, link, Ms{0});
+  } else if (state.is_for_region && now.steady - state.advanced_at < timing::defer_max) {
+    claim_source(now, link, timing::catch_up_stall);
+    region_source_.on_progress(now, link, is_settled);
   }
 }
 
@@ -112,7 +127,7 @@ void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
   }
   claim_source(now, link, Ms{0});
   if (std::exchange(requests_[link].is_for_region, false)) region_source_.on_complete();
-  requests_[link].is_replay_declined = false;
+  requests_[link].is_replay_declined = requests_[link].is_cancelled = false;
   has_met_source_ = has_met_source_ || !requests_[link].is_of_joiner;
   ever_caught_up_ = true;
   is_due_ = true;
@@ -123,7 +138,7 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
     return;  // The peer stopped before it saw this node's last request.
   link.streams.on_inbound_ended();
   claim_source(now, link, Ms{0});
-  requests_[link].is_for_region = false;
+  requests_[link].is_for_region = requests_[link].is_cancelled = false;
   if (digest.replays && std::exchange(requests_[link].is_replay, false)) {
     requests_[link].is_replay_declined = true;
     return link.streams.on_announced(0);
@@ -353,7 +368,7 @@ void CatchUpClient::request(Now now, Link& link, Request what, bool is_replay) {
   requests_[link].began_at = now.steady;
   requests_[link].is_for_region = what == Request::catch_up && !is_replay && !link.is_near() &&
                                   (ever_caught_up_ ? lacks_much(link) : is_large(link));
-  if (requests_[link].is_for_region) region_source_.on_progress(now, false);
+  if (requests_[link].is_for_region) region_source_.on_progress(now, link, false);
   if (!is_replay) claim_source(now, link, timing::catch_up_stall);
   if (auto kept = cut_off_.extract(link.peer().origin); kept && !requests_[link].current)
     requests_[link].current = std::move(kept.mapped());

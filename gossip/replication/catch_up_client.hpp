@@ -93,6 +93,7 @@ class CatchUpClient : Component {
     bool is_replay = false;   // The last request was for the peer's own writes only.
     bool is_replay_declined = false;
     SteadyMs began_at{};          // When the current catch-up was requested, or began if it is a push.
+    SteadyMs advanced_at{};       // When the peer last began a catch-up, or sent records of its stream.
     bool is_of_joiner = false;    // The peer was joining when it began the current catch-up.
     SteadyMs no_resync_before{};  // Earliest time of a new resync.
     SteadyMs stopped_at{};        // When the peer last stopped a stream.
@@ -101,6 +102,7 @@ class CatchUpClient : Component {
     unsigned resyncs = 0;                  // Number of resyncs with this peer since this node last kept up.
     std::optional<SteadyMs> deferred_at;   // Since when the request waits for another peer's catch-up.
     bool is_for_region = false;           // The neighbours wait for the requested catch-up; see RegionSource.
+    bool is_cancelled = false;            // The peer was told to stop, but records may still be on their way.
     std::optional<CatchUp> resumed_from;  // The catch-up that the last request asked to resume.
     std::optional<CatchUp> current;       // The catch-up that is under way.
   };
@@ -111,6 +113,7 @@ class CatchUpClient : Component {
     SteadyMs until{};
   };
 
+  void coordinate(Now now, Link& link);
   void exchange_testimony(Now now, Link& link);
   [[nodiscard]] bool may_replay(const Link& link) const;
   [[nodiscard]] bool is_large(const Link& link) const;

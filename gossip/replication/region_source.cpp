@@ -1,11 +1,20 @@
 #include "gossip/replication/region_source.hpp"
 
+#include <algorithm>
+#include <utility>
+
 namespace geolru::gossip {
 
-void RegionSource::on_progress(Now now, bool is_settled) {
-  if (now.steady < next_notice_at_) return;
-  next_notice_at_ = now.steady + timing::round_interval;
-  tell_neighbours({.is_settled = is_settled});
+void RegionSource::on_progress(Now now, const Link& link, bool is_settled) {
+  const Ms elapsed = now.steady - noticed_at_;
+  if (elapsed < timing::round_interval) return;
+  noticed_at_ = now.steady;
+  const std::uint64_t bytes = link.activity.bytes_in();
+  const std::uint64_t before = std::min(std::exchange(noticed_bytes_, bytes), bytes);
+  round_bytes_ = elapsed < 2 * timing::round_interval
+                     ? static_cast<std::uint32_t>(std::min<std::uint64_t>(bytes - before, UINT32_MAX))
+                     : 0;
+  tell_neighbours({.is_settled = is_settled, .round_bytes = round_bytes_});
 }
 
 bool RegionSource::must_give_way(Now now, bool is_settled) const {
@@ -23,12 +32,12 @@ void RegionSource::tell_neighbours(const CatchUpNotice& notice) {
   }
 }
 
-void RegionSource::on_notice(Now now, Link& link, const CatchUpNotice& notice) {
-  if (!link.is_near()) return link.receipts.on_postponed(now.steady);
+void RegionSource::on_notice(Now now, const Link& link, const CatchUpNotice& notice) {
   if (!is_taken(now)) sources_.clear();
   taken_until_ = now.steady + timing::catch_up_stall;
   if (sources_.size() < limits::catch_ups_kept_max)
     sources_[link.peer().origin] = {notice.is_complete ? now.steady : taken_until_, notice.is_settled};
+  round_bytes_ = notice.round_bytes;
   if (!notice.is_complete) return;
   invited_ = link.id;
   on_tick(now);

@@ -17,12 +17,15 @@ class RegionSource : Component {
  public:
   RegionSource(Context& context, Digests& digests) : Component{context}, digests_{digests} {}
 
-  /// Called when this node requests a large catch-up from another region, and whenever it receives a part.
-  void on_progress(Now now, bool is_settled);
+  /// Called when this node requests a large catch-up on `link`, and in every round while that catch-up runs.
+  void on_progress(Now now, const Link& link, bool is_settled);
   /// Called when that catch-up is complete.
   void on_complete() { tell_neighbours({.is_complete = true}); }
 
-  void on_notice(Now now, Link& link, const CatchUpNotice& notice);
+  /// Called when a neighbour reports on its catch-up.
+  void on_notice(Now now, const Link& link, const CatchUpNotice& notice);
+  /// Tells a writer in another region that its relay waits for the region's catch-up, and how fast that runs.
+  void postpone(Link& writer) { outbox_.send(writer, CatchUpNotice{.round_bytes = round_bytes_}); }
   /// Called when a neighbour begins a catch-up or a push, and when records of one arrive.
   void on_neighbour_sends(Now now, const Link& link);
   /// Called every round. Repeats the invitation to a neighbour that was too busy to push.
@@ -42,7 +45,9 @@ class RegionSource : Component {
   void tell_neighbours(const CatchUpNotice& notice);
 
   Digests& digests_;
-  SteadyMs next_notice_at_{};
+  SteadyMs noticed_at_{};            // When this node last told its neighbours of its progress.
+  std::uint64_t noticed_bytes_ = 0;  // The bytes that the catch-up's link had brought by then.
+  std::uint32_t round_bytes_ = 0;    // The latest rate of the region's catch-up, whichever member takes it.
   // The neighbours that have sent a notice since is_taken() was last false.
   std::map<Origin, Source> sources_;
   SteadyMs taken_until_{};

@@ -103,6 +103,12 @@ bool Sender::is_turn_over(unsigned batches) {
   return batches >= batches_per_turn_max;
 }
 
+/// A stuck relay gets no more records. After a short cut, they would cross beside those for the next relay.
+bool Sender::is_window_open(Now now, const Link& link, CatchUpWindow::For use) const {
+  return streams_[link].window.is_open(now, use) &&
+         (!link.is_paced() || now.steady < link.receipt_overdue_at());
+}
+
 void Sender::pump(Now now, Link& link) {
   if (!link.is_established()) return;
   if (!streams_[link].held.empty() || streams_[link].pending) release_held(now, link);
@@ -209,6 +215,7 @@ void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& reco
 void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records,
                         CatchUpWindow::For use, bool wants_receipt) {
   stats_.records_out += records.size();
+  streams_[link].records += records.size();
   stats_.values_out += values_in(records);
   for (const crdt::Outgoing& record : records) {
     if (!record.block || !crdt::is_large(*record.block)) continue;
@@ -259,7 +266,7 @@ bool Sender::drain_pass(Now now, Link& link) {
   for (unsigned batches = 0;; ++batches) {
     if (!outbox_.can_send(link, Priority::data) || !stream.held.has_space()) return false;
     if (stream.cursor.next == stream.cursor.end) return true;
-    if ((link.is_paced() && !stream.window.is_open(now)) || (stream.sends_early && is_turn_over(batches)))
+    if ((link.is_paced() && !is_window_open(now, link)) || (stream.sends_early && is_turn_over(batches)))
       return false;
     Batch* batch = is_unshared ? nullptr : find_batch(link, next);
     std::optional<Batch> own;

@@ -80,6 +80,8 @@ class Sender : Component {
   /// Any lag of the origin `wanted` is worth a push.
   void consider_push(Now now, Link& link, Origin wanted);
   void on_catch_up_request(Now now, Link& link, const Digest& request);
+  /// Called while a relay in another region requests no stream, because its region is taking a large catch-up.
+  void on_postponed(Now now, Link& link, const CatchUpNotice& notice);
   /// Stops a catch-up to another region, unless it is a resync.
   void cancel_scan(Now now, Link& link);
 
@@ -94,7 +96,7 @@ class Sender : Component {
   /// Called when this node starts to leave. Every later round sends a heartbeat that asks for an answer.
   void leave() { is_leaving_ = true; }
   void send_heartbeat(Now now, Link& link, Heartbeat heartbeat);
-  /// Called when the peer sends the fresh digest that request_report() asked for.
+  /// Called when a digest has brought the peer's current watermarks.
   void on_report(Now now, Link& link);
   /// Called when this node starts to relay the peer's writes to the other nodes of its region.
   void begin_relaying(const Link& from);
@@ -111,6 +113,8 @@ class Sender : Component {
   void end_stream(Link& link);
   void end_live(Link& link);
   [[nodiscard]] bool is_turn_over(unsigned batches);
+  [[nodiscard]] bool is_window_open(Now now, const Link& link,
+                                    CatchUpWindow::For use = CatchUpWindow::For::stream) const;
   void pump_live(Now now, Link& link);
   [[nodiscard]] bool begin_pass(Link& link);
   [[nodiscard]] bool drain_pass(Now now, Link& link);
@@ -133,11 +137,13 @@ class Sender : Component {
   [[nodiscard]] crdt::Lane stream_lane(const Link& link) const;
   void update_early(Now now, Link& link);
   void pump_early(Now now, Link& link);
+  [[nodiscard]] Batch drain_early_batch(Now now, Link& link);
   bool drain_early(Now now, Link& link);
 
   [[nodiscard]] bool lacks_writes_of(const Link& link, Origin origin);
   [[nodiscard]] bool may_replay(Now now, const Link& link);
   [[nodiscard]] bool has_backlog_for(const Link& peer) const;
+  void narrow_scan(const Link& link);
   [[nodiscard]] bool begin_refill(Link& link);
   void watch_backlog(Now now, Link& link);
 

@@ -1,5 +1,4 @@
 // gossip/replication/sender_backlog.cpp – keeps a backlog for another region from being sent twice.
-#include <numeric>
 #include <utility>
 
 #include "gossip/replication/sender.hpp"
@@ -25,6 +24,14 @@ bool Sender::has_backlog_for(const Link& peer) const {
     return streams_[link].sends_early && link.streams.out() != Link::Out::idle &&
            link.peer().region == peer.peer().region;
   });
+}
+
+/// A long scan also finds the writes that were made after it began, including those of the peer's own region.
+/// So the scan skips what the peer reports meanwhile, as if it had begun with that report.
+void Sender::narrow_scan(const Link& link) {
+  CatchUpScan& catch_up = scans_[link];
+  if (link.streams.out() == Link::Out::scanning && has_lanes(link) && catch_up.is_of_all())
+    learn_stamps(catch_up.scan.filter.watermarks, link.progress.watermarks().sorted());
 }
 
 void Sender::cancel_scan(Now now, Link& link) {
@@ -64,23 +71,24 @@ bool Sender::begin_refill(Link& link) {
 
 /// Called every round. Notes whether a late stream is losing ground, and restarts one that has been overtaken.
 void Sender::watch_backlog(Now now, Link& link) {
-  constexpr unsigned losing_after_seconds = 4;
+  constexpr unsigned losing_after_samples = 2;
+  constexpr Ms sample_interval{2'000};
   constexpr Ms repeated_max{10'000};
   OutboundStream& stream = streams_[link];
   const bool is_late = stream.sends_early && has_lanes(link) && link.speaks_replays();
   const bool is_live = link.streams.out() == Link::Out::live;
-  if (!is_late || !is_live) {
+  if (!is_late || (!is_live && scans_[link].kind != CatchUpKind::refill)) {
     stream.trend = {};
-  } else if (now.steady - stream.trend.at >= Ms{1'000}) {
-    const std::uint64_t sent =
-        std::accumulate(stream.cursor.next.begin(), stream.cursor.next.end(), std::uint64_t{0});
-    const std::uint64_t unsent = pumped_changes_ - std::min(sent, pumped_changes_);
-    stream.trend = {now.steady, unsent, unsent > stream.trend.unsent ? stream.trend.growths + 1 : 0};
+  } else if (now.steady - stream.trend.at >= sample_interval) {
+    // The cursor stands still during a refill, so the writes are counted instead.
+    const auto unsent = static_cast<std::int64_t>(pumped_changes_ - stats_.records_in - stream.records);
+    const bool has_grown = stream.trend.at != SteadyMs{} && unsent >= stream.trend.unsent;
+    stream.trend = {now.steady, unsent, has_grown ? stream.trend.growths + 1 : 0};
   }
   // Another relay would be sent everything since the last watermark again.
-  link.streams.set_losing(stream.trend.growths >= losing_after_seconds &&
+  link.streams.set_losing(stream.trend.growths >= losing_after_samples &&
                           now.steady - heartbeats_[link].sent_at < repeated_max);
-  if (!is_late) return;
+  if (!is_late || stream.is_resumed || (!is_live && scans_[link].is_of_all())) return;
   // If most of this pass has reached the peer by another path, a replay from its new watermark is shorter.
   const Hlc goal = crdt::find_stamp(
       is_live ? stream.pass_watermarks.value_or(Stamps{}) : scans_[link].promised, store_.self());

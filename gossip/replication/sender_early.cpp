@@ -7,6 +7,7 @@
 // Between regions, early changes are part of a running stream, which then omits them. Otherwise they are best
 // effort: merging is idempotent, the stream sends them again, and no watermark depends on them. In both cases,
 // a change that the early lane loses is left to the stream.
+#include <algorithm>
 #include <utility>
 
 #include "gossip/replication/sender.hpp"
@@ -17,6 +18,19 @@ void Sender::on_established(Now now, Link& link) {
   streams_[link].live_at = now.steady;
   skip_changes(link);
   update_early(now, link);
+}
+
+/// Early changes without a stream cross again, in the region's catch-up and in the replay after it. So the small
+/// values of all waiting writers together may add only an eighth to that catch-up. Erases and sessions always go.
+void Sender::on_postponed(Now now, Link& link, const CatchUpNotice& notice) {
+  constexpr std::int64_t round_bytes_min = 256;
+  link.receipts.on_postponed(now.steady);
+  const std::int64_t round_bytes = notice.round_bytes;
+  const std::int64_t writers =
+      1 + std::ranges::count_if(links_.established(), [](const auto& row) { return row.second->is_near(); });
+  std::int64_t& allowance = streams_[link].allowance;
+  allowance = std::min(allowance + std::max(round_bytes / (8 * writers), round_bytes_min),
+                       std::max(round_bytes, OutboundStream::allowance_initial));
 }
 
 /// Moves the early lane, and forgets which events it has passed. The events before `next` must exist already.
@@ -39,6 +53,7 @@ void Sender::skip_changes(Link& link) {
 void Sender::skip_lost_shard(crdt::EarlyProgress& early) {
   std::size_t shard = 0;
   while (early.cursor.finished(shard)) ++shard;
+  early.add_span(shard, early.since[shard], early.up_to);
   early.from[shard] = early.cursor.next[shard] = early.cursor.end[shard] = store_.head(shard);
   early.since[shard] = store_.clock().last();
 }
@@ -95,6 +110,23 @@ void Sender::pump_early(Now now, Link& link) {
   drain_early(now, link);
 }
 
+/// Returns the next early changes. While the peer postpones the stream, small values need an allowance.
+Batch Sender::drain_early_batch(Now now, Link& link) {
+  OutboundStream& stream = streams_[link];
+  const crdt::Lane lane = early_lane(link);
+  if (!link.speaks_replays() || has_lanes(link) || !link.receipts.is_postponing(now.steady))
+    return drain_batch(now, link, stream.early.cursor, lane);
+  crdt::Lane urgent = lane;
+  urgent.value_bytes_max = 0;
+  Batch batch = drain_batch(now, link, stream.early.cursor, stream.allowance > 0 ? lane : urgent);
+  for (const crdt::Outgoing& record : batch.records) {
+    if (record.block && urgent.is_bulk(*record.block))
+      stream.allowance -=
+          static_cast<std::int64_t>(limits::record_overhead_bytes + record.block->content().size());
+  }
+  return batch;
+}
+
 /// Sends the early changes of the current pass. Returns true if all of them were sent.
 bool Sender::drain_early(Now now, Link& link) {
   using enum CatchUpWindow::For;
@@ -105,9 +137,9 @@ bool Sender::drain_early(Now now, Link& link) {
       return false;
     }
     if (link.is_paced() &&
-        (!out.window.is_open(now, early) || !out.held.has_space() || is_turn_over(batches)))
+        (!is_window_open(now, link, early) || !out.held.has_space() || is_turn_over(batches)))
       return false;
-    Batch batch = drain_batch(now, link, out.early.cursor, early_lane(link));
+    Batch batch = drain_early_batch(now, link);
     out.early.cursor = batch.to;
     if (batch.drained == crdt::Drained::lost) skip_lost_shard(out.early);
     if (has_lanes(link)) {

@@ -61,6 +61,7 @@ void Sender::heartbeat_in_turn(Now now, Link& link, Heartbeat heartbeat) {
 
 void Sender::send_round_heartbeat(Now now, Link& link, Stamps watermarks) {
   streams_[link].covered = std::max(streams_[link].covered, crdt::find_stamp(watermarks, store_.self()));
+  streams_[link].is_resumed = false;
   if (hold_back_uncovered(link, watermarks)) request_report(now, link);
   if (!unsafe_beyond(link, crdt::find_stamp(watermarks, store_.self())).is_zero()) {
     ++stats_.closes_withheld;
@@ -93,6 +94,7 @@ Hlc Sender::unsafe_beyond(const Link& link, Hlc own) {
 }
 
 void Sender::on_report(Now now, Link& link) {
+  narrow_scan(link);
   if (!heartbeats_[link].report_requested_at) return;
   heartbeats_[link].report_requested_at.reset();
   const bool is_behind = !unsafe_beyond(link, watermarks_.of(store_.self())).is_zero();

@@ -89,7 +89,9 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   OutboundStream& stream = streams_[link];
   CatchUpScan& catch_up = scans_[link];
   stream.covered = link.progress.watermarks().find(store_.self());
+  stream.is_resumed = !is_first_attempt;
   stream.early.scanned.clear();
+  stream.early.spans.clear();
   restart_early(link, stream.early.cursor.next);
   if (!has_lanes(link) || !is_first_attempt) return;
   const bool is_replay = catch_up.kind == CatchUpKind::replay;
@@ -113,6 +115,12 @@ void Sender::scan_early(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
   crdt::Lane lane = early_lane(link);
   lane.behind = &stream.early;
+  const std::vector<crdt::Scan::Visit>& visits = catch_up.early_scan->visits;
+  catch_up.entered.resize(visits.size());
+  for (std::size_t shard = 0; shard < visits.size(); ++shard) {
+    if (visits[shard].phase == crdt::Scan::Visit::Phase::waiting)
+      catch_up.entered[shard] = store_.clock().last();
+  }
   std::vector<crdt::Outgoing> records;
   const bool done =
       store_.scan(*catch_up.early_scan, stream.window.frame_bytes(), now.wall, records, {}, lane);
@@ -122,6 +130,8 @@ void Sender::scan_early(Now now, Link& link) {
   if (!done) return;
   catch_up.early_scan.reset();
   learn_stamps(stream.early.scanned, catch_up.promised);
+  for (std::size_t shard = 0; shard < catch_up.entered.size(); ++shard)
+    stream.early.add_span(shard, {}, catch_up.entered[shard]);
 }
 
 void Sender::pump_scan(Now now, Link& link) {
@@ -132,7 +142,7 @@ void Sender::pump_scan(Now now, Link& link) {
   // All scans share one budget of slots per turn of the event loop, and the oldest link uses it first. If all
   // scans advanced evenly, each would take so long that the ring buffers of changes could overflow meanwhile.
   while (!done && scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&
-         streams_[link].held.has_space() && streams_[link].window.is_open(now)) {
+         streams_[link].held.has_space() && is_window_open(now, link)) {
     if (catch_up.early_scan) {
       scan_early(now, link);
       continue;

@@ -18,11 +18,11 @@ struct OutboundStream {
     Heartbeat heartbeat;
     HeldBack::Turn turn = 0;
   };
-  /// The size of a backlog, which is sampled once a second.
+  /// The size of a backlog, which is sampled every 2 s.
   struct Trend {
     SteadyMs at{};
-    std::uint64_t unsent = 0;
-    unsigned growths = 0;  ///< Number of consecutive samples that were larger than the one before.
+    std::int64_t unsent = 0;  ///< This node's writes minus the records sent. Only its changes have a meaning.
+    unsigned growths = 0;     ///< Number of consecutive samples that were no smaller than the one before.
   };
 
   std::uint32_t id = 0;        ///< Stream number. It rises with every catch-up and every stop.
@@ -34,14 +34,20 @@ struct OutboundStream {
   std::optional<SteadyMs> resume_at;  ///< When a stream that the peer has refused is tried again.
   unsigned refusals = 0;              ///< Number of refusals since the peer last acknowledged anything.
   Hlc covered;  ///< The peer had this node's writes up to this stamp, or was sent them by this stream.
+  bool is_resumed =
+      false;  ///< The catch-up has resumed another, whose watermark `covered` does not include yet.
   CatchUpWindow window;  ///< Carries over from one stream to the next.
   Trend trend;
+  std::uint64_t records = 0;  ///< Number of records sent on the link.
 
   SteadyMs live_at{};             ///< When the stream was last up to date, or last not needed by the peer.
   bool sends_early = false;       ///< The stream is late, so early changes overtake it.
   bool yields_to_stream = false;  ///< Early changes filled the send window, so the stream goes next.
   crdt::EarlyProgress early;
   Hlc early_pass_at;  ///< The early lane's current pass includes this node's writes up to this stamp.
+  static constexpr std::int64_t allowance_initial = 16 * 1024;
+  /// The bytes of small values that may still travel early while the peer postpones the stream.
+  std::int64_t allowance = allowance_initial;
 };
 
 struct WatermarkState {
@@ -62,9 +68,13 @@ struct CatchUpScan {
   CatchUpKind kind{};
   crdt::Scan scan;
   std::optional<crdt::Scan> early_scan;  ///< Runs first, and sends the early changes of the backlog.
-  Stamps promised;         ///< The watermarks that the scan delivers. Empty if it resumes another.
+  std::vector<Hlc> entered = {};  ///< For each shard, the last stamp from before the early scan entered it.
+  Stamps promised;                ///< The watermarks that the scan delivers. Empty if it resumes another.
   Hlc resync_up_to;        ///< A resync confirms all entries up to this stamp. Zero in a plain catch-up.
   ResumeToken sent_token;  ///< The last resume token that was sent.
+
+  /// Returns true if the scan sends the writes of all origins.
+  [[nodiscard]] bool is_of_all() const { return kind == CatchUpKind::whole || kind == CatchUpKind::push; }
 };
 
 }  // namespace geolru::gossip

@@ -38,5 +38,21 @@ TEST_CASE("slow link: a detour through a third region settles", "[sim]") {
   CHECK(check_slow_link({.fault = detour, .regions = 3, .load_percent = 70}, nullptr).checked > 10);
 }
 
+TEST_CASE("slow link: backlogs in both directions do not starve each other", "[sim]") {
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(904356516U, 12000249U)), nullptr));
+}
+
+TEST_CASE("slow link: a burst of small values crosses once, although it overruns the rings", "[sim]") {
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(7000286), nullptr));
+}
+
+TEST_CASE("slow link: a cut that the links outlive costs little for the second relay", "[sim]") {
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(993599976), nullptr));
+}
+
+TEST_CASE("slow link: a relay that reads slowly is replaced after the rings have overflowed too", "[sim]") {
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(7000125), nullptr));
+}
+
 }  // namespace
 }  // namespace geolru::sim

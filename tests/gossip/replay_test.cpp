@@ -17,12 +17,15 @@ struct FarReader {
   }
   explicit FarReader(std::size_t ring_events = 4'096) : writer{wires.add(with_rings(ring_events))} {}
 
-  void link(std::uint32_t version = protocol_version) {
+  void greet(std::uint32_t version = protocol_version, Origin origin = Origin{77}) {
     peer = &wires.stranger(writer);
-    Hello hello = hello_of(wires, writer);
+    Hello hello = hello_of(wires, writer, origin);
     hello.region = "far";
     hello.version = version;
     wires.say(*peer, hello);
+  }
+  void link(std::uint32_t version = protocol_version) {
+    greet(version);
     wires.say(*peer, Digest{.request = Request::catch_up, .replays = version >= protocol_version_of_replays});
   }
   void write_pages() {
@@ -46,6 +49,11 @@ struct FarReader {
       }
     }
     return letters;
+  }
+  [[nodiscard]] int pages_sent() const {
+    int count = 0;
+    for (int i = 0; i < pages; ++i) count += sent("page" + std::to_string(i)).empty() ? 0 : 1;
+    return count;
   }
 
   static constexpr int pages = 100;
@@ -136,6 +144,112 @@ TEST_CASE("replay: it raises only its sender's watermark, and only protocol 10 i
   wires.say(peer, Heartbeat{.stream = 1, .complete = true, .wall = wires.wall(relay)});
   CHECK(closed_at(relay, Origin{77}) == stamp);
   CHECK(closed_at(relay, Origin{78}).is_zero() == is_replay);
+}
+
+TEST_CASE("lanes: while a relay awaits its region's scan, small values get only a share of that scan",
+          "[stream]") {
+  const std::uint32_t round_bytes = GENERATE(0U, 1'000'000U);
+  FarReader far;
+  far.greet();
+  far.wires.say(*far.peer, Digest{});
+  far.wires.run(500ms);
+  far.wires.say(*far.peer, CatchUpNotice{.round_bytes = round_bytes});
+  for (int i = 0; i < FarReader::pages; ++i)
+    far.wires.set(far.writer, "page" + std::to_string(i), std::string(250, 'x'));
+  far.wires.erase(far.writer, "erased");
+  far.wires.set(far.writer, "session", far.bulk);
+  far.read_all();
+  CHECK(far.sent("erased") + far.sent("session") == "ev");
+  CHECK(far.pages_sent() > 0);
+  CHECK((far.pages_sent() == FarReader::pages) == (round_bytes != 0));
+}
+
+TEST_CASE("scan: it skips the writes that the peer reports while it runs", "[stream]") {
+  const bool reports = GENERATE(false, true);
+  FarReader far;
+  Wires& wires = far.wires;
+  auto& neighbour = wires.add(joining({&far.writer}, roomy()));
+  settle(wires, far.writer, neighbour);
+  for (int i = 0; i < FarReader::pages; ++i) wires.set(neighbour, "page" + std::to_string(i), far.bulk);
+  wires.run(10ms);
+  far.greet();
+  wires.say(*far.peer, Digest{.request = Request::catch_up});
+  const int first = far.pages_sent();
+  REQUIRE(first < FarReader::pages / 2);
+  if (reports)
+    wires.say(*far.peer, Digest{.watermarks = {{neighbour.origin(), Hlc::at(wires.wall(neighbour))}}});
+  far.read_all();
+  CHECK(far.pages_sent() == (reports ? first : FarReader::pages));
+}
+
+TEST_CASE("scan: one that brings nothing holds up no other, although its sender is heard", "[stream]") {
+  FarReader far;
+  Wires& wires = far.wires;
+  far.greet();
+  Wires::Stranger& stuck = *far.peer;
+  wires.say(stuck, Digest{.role = Role::ingress});
+  wires.say(stuck, Digest{.role = Role::ingress, .begins = 1});
+  far.greet(protocol_version, Origin{78});
+  wires.say(*far.peer, Digest{.role = Role::ingress});
+  const auto is_other_asked_within = [&](Ms time) {
+    for (; time > 0ms; time -= 500ms) {
+      for (Wires::Stranger* each : {&stuck, far.peer})
+        wires.say(*each, Heartbeat{.wall = wires.wall(far.writer)});
+      wires.run(500ms);
+    }
+    return takes_ask(*far.peer, Request::catch_up);
+  };
+  CHECK_FALSE(is_other_asked_within(9s));
+  CHECK(is_other_asked_within(4s));
+}
+
+TEST_CASE("detour: a write that the peer's watermark covers is neither pushed nor fetched as an orphan",
+          "[stream]") {
+  const bool is_covered = GENERATE(false, true);
+  FarReader far;
+  Wires& wires = far.wires;
+  geolru::crdt::Store absent = store_of(Origin{55});
+  const Hlc watermark = Hlc::at(wires.wall(far.writer));
+  wires.run(10ms);
+  absent.set("held", "v", hour, wires.wall(far.writer));
+  const Hlc last = absent.set("lacked", "v", hour, wires.wall(far.writer)).stamp.hlc;
+  far.greet();
+  wires.say(*far.peer, Digest{.watermarks = {{Origin{55}, watermark}}, .begins = 1});
+  wires.say(*far.peer, Records{.stream = 1, .records = {*absent.peek(absent.hash("held"))}});
+  wires.say(*far.peer, Heartbeat{.stream = 1, .complete = true, .wall = wires.wall(far.writer)});
+  wires.run(4s);
+  const Hlc now = Hlc::at(wires.wall(far.writer));
+  wires.say(*far.peer,
+            Digest{.watermarks = {{Origin{55}, is_covered ? last : watermark}, {far.writer.origin(), now}},
+                   .request = Request::push});
+  CHECK(far.writer.stats().catch_ups == (is_covered ? 0 : 1));
+  wires.say(*far.peer, Versions{.range = {.above = watermark, .up_to = now},
+                                .parts = {0},
+                                .records = {{absent.peek(absent.hash("lacked"))->meta, {}}}});
+  CHECK(far.writer.stats().audit_orphans == (is_covered ? 0 : 1));
+}
+
+TEST_CASE("pacing: a queue on the way back does not shrink the window", "[stream]") {
+  constexpr std::uint64_t bytes_per_ms = 2'000;
+  constexpr Ms peer_ahead{0xffff'f000};  // The peer's clock wraps around during the test.
+  CatchUpWindow window;
+  std::deque<std::tuple<SteadyMs, std::uint64_t, std::uint32_t>> receipts;
+  std::uint64_t sent = 100, read = 0, read_before = 0;
+  for (SteadyMs now{}; now < SteadyMs{10s}; now += 1ms) {
+    for (; !receipts.empty() && std::get<0>(receipts.front()) <= now; receipts.pop_front())
+      window.on_receipt(now, std::get<1>(receipts.front()), std::get<2>(receipts.front()));
+    const Now at{now, WallMs{now.time_since_epoch()}};
+    while (window.is_open(at)) {
+      sent += window.frame_bytes();
+      window.on_sent(window.frame_bytes());
+      window.on_receipt_requested(at, sent);
+    }
+    read = std::min(sent, read + bytes_per_ms);
+    if (now == SteadyMs{6s}) read_before = read;
+    receipts.emplace_back(now + (now < SteadyMs{2s} ? 20ms : 370ms), read,
+                          CatchUpWindow::wrapped(now + peer_ahead));
+  }
+  CHECK(read - read_before >= 4'000 * bytes_per_ms * 9 / 10);
 }
 
 TEST_CASE("pacing: the stream keeps a quarter of the link, which stays full when its route gets longer",
