@@ -4,6 +4,7 @@
 #include <deque>
 #include <string>
 
+#include "crdt/shard/lane.hpp"
 #include "demo/sim/callers.hpp"
 #include "demo/sim/cluster.hpp"
 #include "demo/sim/messages.hpp"
@@ -131,7 +132,7 @@ class SlowLinkCheck final : Watcher {
       thin_ = member_of(1);
       std::erase(readers_, thin_);
       world_.network().set_read_rate(*thin_, shape_.bytes_per_s / 20);
-      return 0s;
+      return replacement_time * shape_.load_percent / 100;
     }
     if (shape_.fault == SlowLink::Fault::burst) {
       const NodeId writer = member_of(0);
@@ -179,6 +180,8 @@ class SlowLinkCheck final : Watcher {
 
   /// The longest pause between two attempts to connect, during which a healed line has no link.
   static constexpr Us redial_time = 5s;
+  /// A backlog grows for this long before its writer replaces the relay.
+  static constexpr Us replacement_time = 4s;
 
   // -- Promises --------------------------------------------------------------------------------------
 
@@ -197,7 +200,10 @@ class SlowLinkCheck final : Watcher {
 
   void check_recovery(Us backlog) {
     world_.happened("the fault ends");
-    const Us allowed = 2 * backlog * 100 / (100 - shape_.load_percent) + 15s, began = world_.now();
+    // The small values that are written during a region's scan cross beside it, in it, and in the replays.
+    const bool is_scan = shape_.fault == SlowLink::Fault::deploy || shape_.fault == SlowLink::Fault::outage;
+    const unsigned slack = is_scan && shape_.page_bytes <= crdt::Lane::early_value_bytes_max ? 2 : 1;
+    const Us allowed = 2 * slack * backlog * 100 / (100 - shape_.load_percent) + 15s, began = world_.now();
     for (Us lagged_at = began; world_.now() - lagged_at < 8s;) {
       use_for(step);
       if (lag() >= lag_max) lagged_at = world_.now();
@@ -207,7 +213,9 @@ class SlowLinkCheck final : Watcher {
                           std::to_string(allowed / 1s) + " s");
       }
     }
-    if (2 * crossed_ > 3 * written_)
+    // After a restart, the scan also repeats the backlog of the streams that have outlived the cut.
+    const unsigned halves = shape_.fault == SlowLink::Fault::deploy ? 4 : 2 + slack;
+    if (2 * crossed_ > halves * written_)
       callers_.fail("Crossings", 1,
                     std::to_string(crossed_) + " bytes crossed for " + std::to_string(written_));
   }
@@ -291,9 +299,6 @@ SlowLink SlowLink::draw(std::uint64_t seed) {
   if (shape.fault == Fault::deploy || shape.fault == Fault::thin) shape.members = 3;
   shape.delay = random.pick({5ms, 40ms, 100ms});
   shape.page_bytes = random.pick({250U, 2'000U, 2'000U, 5'000U, 5'000U});
-  // Writers that wait for their region's scan send early changes beside it, so small pages would cross twice.
-  if (shape.fault == Fault::deploy || shape.fault == Fault::outage)
-    shape.page_bytes = random.pick({2'000U, 5'000U});
   shape.bytes_per_s = shape.page_bytes == 250 ? 100'000 : random.pick({200'000U, 400'000U});
   shape.load_percent = static_cast<unsigned>(random.between(30, 70));
   shape.is_mutual = random.chance(300) && shape.fault != Fault::outage && shape.fault != Fault::thin;
