@@ -62,9 +62,10 @@ struct Link {
   /// Returns when the peer counts as a stuck relay, unless it first confirms the bytes that it was sent. A
   /// link that still moves bytes in either direction is only slow, so each byte postpones that time.
   [[nodiscard]] SteadyMs receipt_overdue_at() const {
-    if (activity.heard_at() != activity.framed_at()) return SteadyMs::max();  // A frame is half received.
+    // The rest of a frame may wait for a lost packet, but a relay can also freeze in the middle of one.
+    const Ms grace = activity.heard_at() != activity.framed_at() ? timing::catch_up_stall : Ms{0};
     const SteadyMs taken_at = window.unsent() == 0 ? SteadyMs{} : activity.taken_at();
-    return receipts.overdue_at(std::max(activity.heard_at(), taken_at), clock.round_trip());
+    return receipts.overdue_at(std::max(activity.heard_at() + grace, taken_at), clock.round_trip());
   }
 
   const LinkId id;

@@ -199,7 +199,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("ingress: one alone is streamed to in health", "gossip/cluster/ingress.cpp",
      " || health == Standing::sound) break;", ") break;"),
     ("receipt deadline: an ingress whose receipt is overdue is hedged", "gossip/link/link.hpp",
-     "return receipts.overdue_at(std::max(activity.heard_at(), taken_at), clock.round_trip());",
+     "return receipts.overdue_at(std::max(activity.heard_at() + grace, taken_at), clock.round_trip());",
      "return SteadyMs::max();"),
     ("relay: a catch-up that was not passed on is no stream that is", "gossip/replication/receiver.cpp",
      "promised && promised->relayed)", "link.streams.is_relay_requested())"),
