@@ -74,13 +74,17 @@ bool Auditor::may_compare(Now now, const crdt::AuditRange& range) {
   });
 }
 
+/// The lists of versions are not paced, so they would hold up a backlog or a detour on its line.
+bool Auditor::has_room_for_audit(Now now, const Link& link) const {
+  return link.is_near() || !(inflow_.awaits_backlog(now) || invitations_.has_detour());
+}
+
 void Auditor::audit(Now now) {
   next_audit_at_ = now.steady + timing::audit_rounds * options_.gossip_interval;
   if (replica_.is_quarantined() || is_stopped_ || std::ssize(scans_) >= scans_max) return;
   std::vector<LinkId> peers;
   for (const Link& link : links_) {
-    if (link.is_established() && !link.progress.is_quarantined() &&
-        (link.is_near() || !inflow_.awaits_backlog(now)) &&
+    if (link.is_established() && !link.progress.is_quarantined() && has_room_for_audit(now, link) &&
         link.window.unsent() < limits::link_window_bytes / 2)
       peers.push_back(link.id);
   }
@@ -163,7 +167,7 @@ void Auditor::on_audit(Now now, Link& link, const Audit& audit) {
   const bool is_expected = audit.again && std::exchange(state.recheck_due, false);
   if (!is_expected && now.steady < state.next_accepted) return;
   state.next_accepted = now.steady + timing::audits_apart;
-  if (!may_compare(now, audit.range)) return;
+  if (!has_room_for_audit(now, link) || !may_compare(now, audit.range)) return;
   if (std::ranges::count(scans_, link.id, &Scan::link) >= scans_max) return;
   begin(now, {link.id, Summing{{.range = audit.range, .key = audit.key}, audit, /*is_from_peer=*/true}});
 }

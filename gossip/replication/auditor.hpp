@@ -10,7 +10,7 @@
 
 #include "gossip/cluster/inflow.hpp"
 #include "gossip/link/context.hpp"
-#include "gossip/replication/catch_up_client.hpp"
+#include "gossip/replication/invitations.hpp"
 #include "gossip/replication/transfers.hpp"
 
 namespace geolru::gossip {
@@ -18,13 +18,15 @@ namespace geolru::gossip {
 class Auditor : Component {
  public:
   Auditor(Context& context, Now now, Digests& digests, Replica& replica, const Watermarks& watermarks,
-          const Inflow& inflow, const CatchUpClient& catch_up_client, Transfers& transfers)
+          const Inflow& inflow, const CatchUpClient& catch_up_client, const Invitations& invitations,
+          Transfers& transfers)
       : Component{context},
         digests_{digests},
         replica_{replica},
         watermarks_{watermarks},
         inflow_{inflow},
         catch_up_client_{catch_up_client},
+        invitations_{invitations},
         transfers_{transfers},
         next_audit_at_{now.steady +
                        static_cast<int>(random_.below(timing::audit_rounds)) * options_.gossip_interval},
@@ -73,6 +75,7 @@ class Auditor : Component {
   };
 
   [[nodiscard]] std::optional<crdt::AuditRange> settled_range(Now now, const Link& link);
+  [[nodiscard]] bool has_room_for_audit(Now now, const Link& link) const;
   [[nodiscard]] bool may_compare(Now now, const crdt::AuditRange& range);
   void audit(Now now);
   void recheck_mismatches(Now now);
@@ -88,6 +91,7 @@ class Auditor : Component {
   const Watermarks& watermarks_;
   const Inflow& inflow_;
   const CatchUpClient& catch_up_client_;
+  const Invitations& invitations_;
   Transfers& transfers_;
   SteadyMs next_audit_at_;
   std::uint32_t next_slice_;
