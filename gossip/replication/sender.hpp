@@ -148,6 +148,7 @@ class Sender : Component {
   void watch_backlog(Now now, Link& link);
 
   void abandon_scan(Link& link);
+  [[nodiscard]] Ms lag_behind(const Link& link, const Stamps& watermarks);
   void prepare_lanes(Now now, Link& link, bool is_first_attempt);
   void scan_early(Now now, Link& link);
   void pump_scan(Now now, Link& link);

@@ -30,8 +30,10 @@ bool Sender::has_backlog_for(const Link& peer) const {
 /// So the scan skips what the peer reports meanwhile, as if it had begun with that report.
 void Sender::narrow_scan(const Link& link) {
   CatchUpScan& catch_up = scans_[link];
-  if (link.streams.out() == Link::Out::scanning && has_lanes(link) && catch_up.is_of_all())
-    learn_stamps(catch_up.scan.filter.watermarks, link.progress.watermarks().sorted());
+  if (link.streams.out() != Link::Out::scanning || !has_lanes(link) || !catch_up.is_of_all()) return;
+  const Stamps reported = link.progress.watermarks().sorted();
+  learn_stamps(catch_up.scan.filter.watermarks, reported);
+  if (catch_up.early_scan) learn_stamps(catch_up.early_scan->filter.watermarks, reported);
 }
 
 void Sender::cancel_scan(Now now, Link& link) {

@@ -84,6 +84,17 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
   pump(now, link);
 }
 
+/// Returns the longest span of writes that the peer lacks below `watermarks`, among the origins that it knows.
+Ms Sender::lag_behind(const Link& link, const Stamps& watermarks) {
+  Ms lag{};
+  for (const auto& [origin, ours] : watermarks) {
+    const Hlc theirs = link.progress.watermarks().find(origin);
+    if (!theirs.is_zero() && ours.ms() - theirs.ms() > std::max(lag, timing::stream_gap))
+      lag = std::max(lag, std::min(ours, store_.newest(origin)).ms() - theirs.ms());
+  }
+  return lag;
+}
+
 /// Called when a catch-up has been announced. The peer may have refused the early changes of earlier streams.
 void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   OutboundStream& stream = streams_[link];
@@ -96,15 +107,12 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   if (!has_lanes(link) || !is_first_attempt) return;
   const bool is_replay = catch_up.kind == CatchUpKind::replay;
   catch_up.promised = is_replay ? Stamps{{store_.self(), watermarks_.of(store_.self())}} : watermarks_.all();
+  const Ms lag = lag_behind(link, catch_up.promised);
   // After a cut, many scans begin at once, and the first window of a cancelled one is wasted.
-  const bool has_backlog = std::ranges::any_of(catch_up.promised, [&](const auto& row) {
-    const Hlc theirs = link.progress.watermarks().find(row.first);
-    return !theirs.is_zero() && row.second.ms() - theirs.ms() > timing::stream_gap &&
-           store_.newest(row.first).ms() - theirs.ms() > timing::stream_gap;
-  });
-  if (has_backlog) stream.window.start_slowly(now.steady);
-  // A second scan would not pay for a push, which is mostly short, nor for a peer that has nothing to invalidate.
-  if (catch_up.kind == CatchUpKind::push || (!is_replay && stream.covered.is_zero())) return;
+  if (lag > timing::stream_gap) stream.window.start_slowly(now.steady);
+  // A second scan would not pay for a short push, nor for a peer that has nothing to invalidate.
+  const bool is_short = catch_up.kind == CatchUpKind::push && lag < timing::relink_wait;
+  if (is_short || (!is_replay && stream.covered.is_zero() && lag == Ms{0})) return;
   catch_up.early_scan = catch_up.scan;
   skip_changes(link);
 }

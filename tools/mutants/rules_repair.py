@@ -45,7 +45,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("resync: its end is sent also where nothing is streamed any more", "gossip/replication/sender.cpp",
      "if (!streams_[link].pending || !streams_[link].pending->heartbeat.complete) return", "return"),
     ("pushes: none is asked for where a catch-up is to resume", "gossip/replication/invitations.cpp",
-     "client_.wants_no_push(now, link) ||", ""),
+     "client_.wants_no_push(now, link) || (", "("),
     ("pushes: but for so long only", "gossip/replication/catch_up_client.cpp",
      " && now.steady - kept->second.lost_at < timing::resync_kept;\n", " && now.steady != SteadyMs{};\n"),
     ("refusal: it goes before the answer to a later ping", "gossip/replication/sender_heartbeats.cpp",

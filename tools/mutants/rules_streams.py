@@ -243,6 +243,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "  narrow_scan(link);\n", ""),
     ("scan: one that brings nothing holds up no other", "gossip/replication/catch_up_client.cpp",
      " && now.steady - state.advanced_at < timing::defer_max", ""),
+    ("detour: the backlog of a writer that has restarted is asked for", "gossip/replication/invitations.cpp",
+     "awaits_backlog && wanted.empty()", "false"),
     ("pacing: only the queue towards the peer counts", "gossip/replication/catch_up_window.cpp",
      "sent_at != 0 ? sent_at : wrapped(now)", "wrapped(now) + 0 * sent_at"),
     ("pacing: a stuck relay gets no more records", "gossip/replication/sender.cpp",
