@@ -82,6 +82,8 @@ class SlowLinkCheck final : Watcher {
 
   /// Articles change their writers and their sizes. Half of the erased ones are set again at once.
   void change_article() {
+    // An article that nobody writes again shows whether the erase of a writer that has ended arrives.
+    if (shape_.restarts_late) world_.erase(0, "retired" + std::to_string(world_.writes()));
     const std::string key = "article" + std::to_string(random_.below(articles));
     const NodeId node = member_of(0);
     const bool erases = random_.chance(500);
@@ -156,14 +158,27 @@ class SlowLinkCheck final : Watcher {
     const bool must_overtake = std::exchange(must_erases_overtake_, false);
     world_.cut_off(1);
     use_for(shape_.lasts / 2);
-    if (shape_.fault == SlowLink::Fault::deploy) {
-      world_.crash(0);
-      world_.start(0);
-    }
+    if (shape_.fault == SlowLink::Fault::deploy && !shape_.restarts_late) restart_writer();
     use_for(shape_.lasts / 2);
     world_.reconnect(1);
     world_.events().after(redial_time, [=, this] { must_erases_overtake_ = must_overtake; });
+    if (shape_.restarts_late)
+      world_.events().after(10ms * random_.between(1, 400) + 3ms, [this] { restart_writer(); });
     return shape_.lasts * shape_.load_percent / 100;
+  }
+
+  void restart_writer() {
+    const Origin ended = world_.store(0).self();
+    world_.crash(0);
+    world_.start(0);
+    if (!shape_.restarts_late || shape_.page_bytes <= crdt::Lane::early_value_bytes_max) return;
+    // No watermark covers the writes of the last moment, which anti-entropy brings after the backlog.
+    world_.events().after(2 * redial_time + 4s, [=, this, covered = world_.now() - 500ms] {
+      for (const Write& write : writes_[ended]) {
+        if (write.deleted && write.made_at < covered)
+          check_arrival(write, "of a writer that has ended has not arrived after 14 s");
+      }
+    });
   }
 
   Us outage() {
@@ -195,6 +210,14 @@ class SlowLinkCheck final : Watcher {
         longest = std::max(longest, world_.true_wall() - watermark.ms());
       }
     }
+    // A writer that has ended lags until its writes are as complete abroad as on its neighbour.
+    for (const auto& [origin, writes] : writes_) {
+      for (const NodeId node : shape_.restarts_late ? readers_ : std::vector<NodeId>{}) {
+        const Hlc watermark = crdt::find_stamp(world_.engine(node).watermarks(), origin);
+        if (watermark < crdt::find_stamp(world_.engine(shape_.regions).watermarks(), origin))
+          longest = std::max(longest, world_.true_wall() - watermark.ms());
+      }
+    }
     return longest;
   }
 
@@ -202,7 +225,8 @@ class SlowLinkCheck final : Watcher {
     world_.happened("the fault ends");
     // The small values that are written during a region's scan cross beside it, in it, and in the replays.
     const bool is_scan = shape_.fault == SlowLink::Fault::deploy || shape_.fault == SlowLink::Fault::outage;
-    const unsigned slack = is_scan && shape_.page_bytes <= crdt::Lane::early_value_bytes_max ? 2 : 1;
+    const unsigned slack =
+        is_scan && (shape_.page_bytes <= crdt::Lane::early_value_bytes_max || shape_.restarts_late) ? 2 : 1;
     const Us allowed = 2 * slack * backlog * 100 / (100 - shape_.load_percent) + 15s, began = world_.now();
     for (Us lagged_at = began; world_.now() - lagged_at < 8s;) {
       use_for(step);
@@ -237,13 +261,13 @@ class SlowLinkCheck final : Watcher {
   }
 
   void check_erases() {
-    for (; !erases_.empty() && world_.now() - erases_.front().made_at >= 4s; erases_.pop_front(), ++timed_) {
-      const Write& erase = erases_.front();
-      for (const NodeId node : readers_) {
-        if (!world_.paused_since(node, erase.made_at) &&
-            world_.version_at(node, erase.hash) < erase.version())
-          callers_.fail("Overtaking", node, "the erase of " + erase.key + " has not arrived after 4 s");
-      }
+    for (; !erases_.empty() && world_.now() - erases_.front().made_at >= 4s; erases_.pop_front(), ++timed_)
+      check_arrival(erases_.front(), "has not arrived after 4 s");
+  }
+  void check_arrival(const Write& erase, const std::string& complaint) {
+    for (const NodeId node : readers_) {
+      if (!world_.paused_since(node, erase.made_at) && world_.version_at(node, erase.hash) < erase.version())
+        callers_.fail("Overtaking", node, "the erase of " + erase.key + ' ' + complaint);
     }
   }
 
@@ -304,6 +328,7 @@ SlowLink SlowLink::draw(std::uint64_t seed) {
   shape.is_mutual = random.chance(300) && shape.fault != Fault::outage && shape.fault != Fault::thin;
   shape.are_rings_short = random.chance(400);
   shape.are_pages_rows = random.chance(300);
+  shape.restarts_late = shape.fault == Fault::deploy && random.chance(400);
   return shape;
 }
 

@@ -9,7 +9,7 @@
 //   Delivery    A watermark covers only writes that have arrived, and in the end every member has every value.
 //
 // A region that is empty, or lacks the writes of a member that has ended, needs a whole scan. Values may then cross
-// twice, and if they are all small, Recovery allows four times. An empty region's bulk values get no such allowance.
+// twice, and if they are all small or the scan meets a running backlog, Recovery allows four times. An empty region's bulk values get no such allowance.
 #pragma once
 
 #include <cstdint>
@@ -41,7 +41,8 @@ struct SlowLink {
   std::size_t page_bytes = 2'000;
   bool is_mutual = false;        ///< The line is loaded in both directions.
   bool are_rings_short = false;  ///< The change rings hold only a few seconds of writes.
-  bool are_pages_rows = false;   ///< The pages are under `database_keys`.
+  bool restarts_late = false;   ///< In a `deploy`, the writer restarts during the backlog instead of the cut.
+  bool are_pages_rows = false;  ///< The pages are under `database_keys`.
 
   [[nodiscard]] static SlowLink draw(std::uint64_t seed);
 };

@@ -29,6 +29,12 @@ TEST_CASE("slow link: a region takes one scan where replays do not suffice", "[s
   CHECK_NOTHROW(check_slow_link({.fault = GENERATE(deploy, outage), .lasts = 30s}, nullptr));
 }
 
+TEST_CASE("slow link: the erases of a writer that restarts during the backlog do not wait for its end",
+          "[sim]") {
+  CHECK_NOTHROW(check_slow_link(
+      {.seed = GENERATE(0U, 1U, 2U), .fault = deploy, .lasts = 30s, .restarts_late = true}, nullptr));
+}
+
 TEST_CASE("slow link: a relay that is frozen or reads slowly does not hold its region back", "[sim]") {
   CHECK_NOTHROW(
       check_slow_link({.seed = GENERATE(0U, 1U, 2U), .fault = GENERATE(freeze, thin), .lasts = 8s}, nullptr));
