@@ -36,8 +36,8 @@ def reserved_port():
     """Yields a port that refuses connections. During the block, only a server that names it can get it."""
     with socket.socket() as holder:
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        # The holder never listens. It takes the port at all addresses, since nodes use all of 127.0.0.0/8, and
-        # the system would otherwise give that port to their outgoing connections.
+        # The holder never listens. It takes the port at all addresses, since nodes use all of 127.0.0.0/8,
+        # and the system would otherwise give that port to their outgoing connections.
         holder.bind(("0.0.0.0", 0))
         yield holder.getsockname()[1]
 
