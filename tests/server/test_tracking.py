@@ -98,7 +98,8 @@ def test_a_followers_write_invalidates(shared_world, region, call, member):
     package = shared_world.build / "bindings/python"
     if not any(package.glob("geolru/_core*.so")):
         pytest.skip("the Python package is not built")
-    trackers = Trackers(region[0], call.startswith("get_or_load"))
+    is_load = call.startswith("get_or_load")
+    trackers = Trackers(region[0], is_load)
     program = f"""
 import geolru
 with geolru.Cache(follow=True, listen={region[member].node_address()!r}, region="eu", codec="raw",
@@ -106,6 +107,9 @@ with geolru.Cache(follow=True, listen={region[member].node_address()!r}, region=
     assert cache.wait_ready(60)
     for key in {trackers.keys}:
         cache.{call}
+        # If its member is silent for a second, a follower loads without storing, which changes no key.
+        while {is_load} and cache.fetch(key) is None:
+            cache.{call}
 """
     assert run([sys.executable, "-c", program], {"PYTHONPATH": str(package)})[0] == 0
     trackers.await_invalidations()
