@@ -281,7 +281,8 @@ void MemberEngine::on_gossip_round(Now now) {
   const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention() - timing::rows_linger;
   replication_.replica.advance_own(now);
   cluster_.watermarks.forget_before(horizon);
-  for (const auto& [origin, member] : cluster_.membership.all()) cluster_.watermarks.note_member(origin);
+  for (const auto& [origin, member] : cluster_.membership.all())
+    cluster_.watermarks.note_member(origin, member.region != options_.region);
   cluster_.freshness.on_members_lost(now, cluster_.roster.forget_members(now));
   // on_round() also updates this time in the store, but on_round() does not run while the node has no links.
   store_.set_applied_before(cluster_.freshness.applied_before(now));

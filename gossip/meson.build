@@ -31,6 +31,7 @@ engine_sources = files(
   'replication/handover_receiver.cpp',
   'replication/handover_sender.cpp',
   'replication/invitations.cpp',
+  'replication/proxy_replays.cpp',
   'replication/push_history.cpp',
   'replication/receiver.cpp',
   'replication/region_source.cpp',

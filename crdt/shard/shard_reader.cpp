@@ -128,7 +128,8 @@ std::uint64_t skip_covered(const Shard& shard, const ScanFilter& filter, std::ui
 /// Returns the record that a scan sends for a slot, if any.
 std::optional<Outgoing> scanned(const Shard& shard, const ScanFilter& filter, const Meta& meta,
                                 const Block* block, const ScanStep& step, bool was_erased = false) {
-  const bool is_covered = meta.stamp.hlc <= find_stamp(filter.watermarks, meta.stamp.origin);
+  // The filter may omit a whole origin, but the peer needs a record that stands for an erase.
+  const bool is_covered = !was_erased && meta.stamp.hlc <= find_stamp(filter.watermarks, meta.stamp.origin);
   if (is_covered && meta.as_of > filter.resync_up_to) return std::nullopt;
   block = shard.value_to_send(meta, block, step.now);
   const bool is_served = block != nullptr;

@@ -83,8 +83,16 @@ void Watermarks::keep_rows(Stays stays) {
 
 bool Watermarks::is_full() const { return stamps_.size() >= limits::digest_rows_max; }
 
-void Watermarks::note_member(Origin origin) {
-  if (const auto index = index_of(origin)) rows_[*index].was_member = true;
+void Watermarks::note_member(Origin origin, bool is_abroad) {
+  const auto index = index_of(origin);
+  if (!index) return;
+  rows_[*index].was_member = true;
+  rows_[*index].was_abroad = is_abroad;
+}
+
+bool Watermarks::was_abroad(Origin origin) const {
+  const auto index = index_of(origin);
+  return index && rows_[*index].was_abroad;
 }
 
 bool Watermarks::was_member(Origin origin) const {

@@ -78,8 +78,10 @@ class Watermarks {
 
   [[nodiscard]] bool is_full() const;
   /// Records that the origin has been a member, so that its watermark is evicted after those of non-members.
-  void note_member(Origin origin);
+  void note_member(Origin origin, bool is_abroad = false);
   [[nodiscard]] bool was_member(Origin origin) const;
+  /// Returns true if the origin is known to have been a member of another region.
+  [[nodiscard]] bool was_abroad(Origin origin) const;
   /// Drops up to `count` watermarks, lowest priority first and then oldest first. Peers may resend them.
   void drop(std::size_t count, const crdt::PriorityOf& priority_of);
   /// Drops the watermarks older than `horizon`, a time so far back that all earlier writes have expired.
@@ -89,7 +91,7 @@ class Watermarks {
   struct Row {
     SteadyMs moved_at{};
     std::uint64_t revision = 0;
-    bool was_member = false;
+    bool was_member = false, was_abroad = false;
     SteadyMs streamed_until{};
   };
   [[nodiscard]] std::optional<std::size_t> index_of(Origin origin) const;

@@ -127,7 +127,7 @@ void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
   }
   claim_source(now, link, Ms{0});
   if (std::exchange(requests_[link].is_for_region, false)) region_source_.on_complete();
-  requests_[link].is_replay_declined = requests_[link].is_cancelled = false;
+  requests_[link].is_cancelled = false;
   has_met_source_ = has_met_source_ || !requests_[link].is_of_joiner;
   ever_caught_up_ = true;
   is_due_ = true;
@@ -139,10 +139,6 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
   link.streams.on_inbound_ended();
   claim_source(now, link, Ms{0});
   requests_[link].is_for_region = requests_[link].is_cancelled = false;
-  if (digest.replays && std::exchange(requests_[link].is_replay, false)) {
-    requests_[link].is_replay_declined = true;
-    return link.streams.on_announced(0);
-  }
   // Back off if the stream delivered nothing, was a resync, or stopped soon after the previous stream did.
   // The cause probably persists: for example, two clocks disagree, or a relaying peer is so short of memory
   // that it forgets writes before it has forwarded them.
@@ -209,8 +205,7 @@ void CatchUpClient::request_if_due(Now now) {
       if (link.roles.peer_role() == Role::none || !is_unrequested) continue;
       if (resync_.awaits(link)) resync_.abandon();  // Other peers have delivered the missed writes.
       if (now.steady < state.not_before || (!may_replay(link) && is_deferred(now, link))) continue;
-      // The catch-up that this request has waited for has probably brought the writes of ended writers.
-      if (std::exchange(state.deferred_at, std::nullopt)) state.is_replay_declined = false;
+      state.deferred_at.reset();
       request(now, link, Request::catch_up, may_replay(link));
     } else if (resync_.awaits(link) && is_unrequested && !link.progress.is_quarantined() &&
                now.steady >= state.not_before) {
@@ -291,8 +286,8 @@ bool CatchUpClient::is_resync_due(Now now, const Link& link) {
 
 /// A replay suffices once this node has had the writes of the peer's region. It carries no testimony.
 bool CatchUpClient::may_replay(const Link& link) const {
-  if (!link.speaks_replays() || requests_[link].is_replay_declined || !ever_caught_up_ ||
-      store_.hides_replicas() || restoration_.summary(link).is_unconfirmed)
+  if (!link.speaks_replays() || !ever_caught_up_ || store_.hides_replicas() ||
+      restoration_.summary(link).is_unconfirmed)
     return false;
   return std::ranges::any_of(membership_.all(), [&](const auto& row) {
     return row.second.region == link.peer().region && !watermarks_.of(row.first).is_zero();
@@ -388,8 +383,7 @@ void CatchUpClient::send_request(Now now, Link& link, Request what) {
   const bool resumes = state.current && state.current->resync == (what == Request::resync) &&
                        state.current->replay == state.is_replay &&
                        (state.current->relayed || !link.streams.is_relay_requested());
-  // If the peer declines a replay, the next request can still resume an interrupted catch-up of all origins.
-  if (!resumes && !state.is_replay) state.current.reset();
+  if (!resumes) state.current.reset();
   Digest digest = digests_.without_rows(link, what);
   if (what == Request::resync) digest.resync_up_to = resync_.up_to();
   if (resumes) digest.resume_token = state.current->resume_token;

@@ -88,10 +88,9 @@ class CatchUpClient : Component {
 
  private:
   struct CatchUpRequest {
-    std::uint32_t count = 0;  // Number of requests sent.
-    SteadyMs not_before{};    // Earliest time of the next request.
-    bool is_replay = false;   // The last request was for the peer's own writes only.
-    bool is_replay_declined = false;
+    std::uint32_t count = 0;      // Number of requests sent.
+    SteadyMs not_before{};        // Earliest time of the next request.
+    bool is_replay = false;       // The last request was for the peer's own writes only.
     SteadyMs began_at{};          // When the current catch-up was requested, or began if it is a push.
     SteadyMs advanced_at{};       // When the peer last began a catch-up, or sent records of its stream.
     bool is_of_joiner = false;    // The peer was joining when it began the current catch-up.

@@ -67,27 +67,10 @@ void Invitations::take_detours(Now now) {
                         : cluster_.watermarks.of(origin) > cluster_.watermarks.of(latest->origin)))
       latest = &member;
   }
-  if (awaits_backlog && wanted.empty()) ask_for_ended(now);
   for (const auto& [region, writer] : wanted) {
     Link* const link = source_for(now, *writer);
     if (link != nullptr && (!awaits_backlog || may_add_to_backlog(now, *link, writer->origin)))
       invite(now, *link, writer->origin);
-  }
-}
-
-/// A writer that restarts during a backlog leaves the membership at once, and nobody streams the rest of its
-/// writes. Anti-entropy would bring them only after the backlog.
-void Invitations::ask_for_ended(Now now) {
-  if (now.steady < rests_until_) return;
-  for (const auto& [peer, link] : links_.established()) {
-    if (link->is_near()) continue;
-    for (const auto& [origin, ours] : cluster_.watermarks.all()) {
-      const bool lacks_much = link->progress.watermarks().find(origin).ms() - ours.ms() > timing::stream_gap;
-      if (!lacks_much || origin == store_.self() || cluster_.membership.find(origin) != nullptr) continue;
-      if (Link* const source = source_for(now, {.origin = origin, .region = link->peer().region}))
-        invite(now, *source, origin);
-      return;
-    }
   }
 }
 

@@ -27,7 +27,6 @@ class Invitations : Component {
 
  private:
   void take_detours(Now now);
-  void ask_for_ended(Now now);
   void invite(Now now, Link& link, Origin writer);
   [[nodiscard]] const Link* pushing_link() const;
   [[nodiscard]] bool is_wanted(Now now, const Member& writer) const;

@@ -1,8 +1,8 @@
 // gossip/replication/region_source.hpp – lets one member take a large catch-up from another region for all
 // its neighbours. Not thread-safe: the engine serialises all calls.
 //
-// Every remote writer has its own ingress. If replays do not suffice, because the region is empty or a writer has
-// ended, each ingress would request the writes of all writers. So a member that takes such a catch-up tells its
+// Every remote writer has its own ingress. If replays do not suffice, because the region is empty or was
+// restored, each ingress would request the writes of all writers. So a member that takes such a catch-up tells its
 // neighbours, which postpone theirs. At its end they invite a push from that member, and then need only replays.
 #pragma once
 

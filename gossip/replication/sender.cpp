@@ -24,6 +24,7 @@ void Sender::end_stream(Link& link) {
   streams_[link].held.clear();
   streams_[link].pending.reset();
   pushes_.on_stopped(link);
+  proxy_.rewind(link);
   streams_[link].pass_watermarks.reset();
   heartbeats_[link].round_due = false;
 }
@@ -43,11 +44,10 @@ void Sender::stop_stream(Now now, Link& link) {
   send_stopped(now, link);
 }
 
-void Sender::send_stopped(Now now, Link& link, bool declines_replay) {
+void Sender::send_stopped(Now now, Link& link) {
   if (!outbox_.can_send(link, Priority::control)) return Digests::defer(link, Request::stopped);
   Digest digest = digests_.without_rows(link, Request::stopped);
   digest.requests = streams_[link].requests;
-  digest.replays = declines_replay;
   digests_.complete(now, link, digest);
 }
 
@@ -74,6 +74,7 @@ void Sender::on_receipt(Now now, Link& link, const Receipt& receipt) {
 
 void Sender::on_tick(Now now, Link& link) {
   watch_backlog(now, link);
+  tend_proxy(now, link);
   if (streams_[link].resume_at && now.steady >= *streams_[link].resume_at) {
     streams_[link].resume_at.reset();
     stop_stream(now, link);  // The peer then requests a catch-up with a fresh digest.
@@ -113,6 +114,7 @@ void Sender::pump(Now now, Link& link) {
   if (!link.is_established()) return;
   if (!streams_[link].held.empty() || streams_[link].pending) release_held(now, link);
   if (streams_[link].sends_early) pump_early(now, link);
+  if (!pump_proxy(now, link)) return;
   if (link.streams.out() == Link::Out::scanning) pump_scan(now, link);
   if (link.streams.out() == Link::Out::live) pump_live(now, link);
 }

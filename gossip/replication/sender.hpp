@@ -11,10 +11,11 @@
 #include <optional>
 #include <vector>
 
-#include "gossip/cluster/ownership.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 #include "gossip/link/context.hpp"
 #include "gossip/replication/batch.hpp"
 #include "gossip/replication/digests.hpp"
+#include "gossip/replication/proxy_replays.hpp"
 #include "gossip/replication/push_history.hpp"
 #include "gossip/replication/sender_state.hpp"
 #include "gossip/replication/transfers.hpp"
@@ -23,15 +24,16 @@ namespace geolru::gossip {
 
 class Sender : Component {
  public:
-  Sender(Context& context, Digests& digests, Replica& replica, Watermarks& watermarks,
-         const ClockWatch& clock_watch, Ownership& ownership, const Transfers& transfers)
+  Sender(Context& context, ClusterState& cluster, Digests& digests, Replica& replica,
+         const Transfers& transfers)
       : Component{context},
         digests_{digests},
         replica_{replica},
-        watermarks_{watermarks},
-        clock_watch_{clock_watch},
-        ownership_{ownership},
-        transfers_{transfers} {}
+        watermarks_{cluster.watermarks},
+        clock_watch_{cluster.clock_watch},
+        ownership_{cluster.ownership},
+        transfers_{transfers},
+        proxy_{context, cluster, replica} {}
 
   // -- Changes ---------------------------------------------------------------------------------------
 
@@ -45,14 +47,17 @@ class Sender : Component {
   void on_receipt(Now now, Link& link, const Receipt& receipt);
   /// Ends the stream and tells the peer, which then requests a new catch-up.
   void stop_stream(Now now, Link& link);
-  void send_stopped(Now now, Link& link, bool declines_replay = false);
+  void send_stopped(Now now, Link& link);
   /// Called while the peer gets this node's writes through a relay. Stops the stream, but lets a resync, a push
   /// and a neighbour's catch-up finish.
   void end_unneeded(Now now, Link& link);
   /// Called when the peer rejects a stamp too far ahead of its clock. Pauses the stream, with back-off.
   void on_refused(Now now, Link& link, const Refused& refused);
   void on_ack(const Link& link) { streams_[link].refusals = 0; }
-  void on_pong(Now now, Link& link, SteadyMs sent_at) { pushes_.on_pong(now, link, sent_at); }
+  void on_pong(Now now, Link& link, SteadyMs sent_at) {
+    pushes_.on_pong(now, link, sent_at);
+    proxy_.on_pong(link, sent_at);
+  }
   /// Called every round. Retries a refused stream, and stops waiting for a digest that does not come.
   void on_tick(Now now, Link& link);
   void schedule_relay() { is_relay_due_ = true; }
@@ -67,7 +72,10 @@ class Sender : Component {
   /// Returns the stamp of this node's latest write with a large value that it has sent to any peer, or zero.
   [[nodiscard]] Hlc last_large() const { return last_large_; }
   void forget(Link& link) { abandon_scan(link); }
-  void start_over() { pushes_.clear(); }
+  void start_over() {
+    pushes_.clear();
+    proxy_.clear();
+  }
 
   // -- Catch-ups -------------------------------------------------------------------------------------
 
@@ -141,7 +149,9 @@ class Sender : Component {
   bool drain_early(Now now, Link& link);
 
   [[nodiscard]] bool lacks_writes_of(const Link& link, Origin origin);
-  [[nodiscard]] bool may_replay(Now now, const Link& link);
+  [[nodiscard]] bool may_act_as_proxy(const Link& link) const;
+  [[nodiscard]] bool pump_proxy(Now now, Link& link);
+  void tend_proxy(Now now, Link& link);
   [[nodiscard]] bool has_backlog_for(const Link& peer) const;
   void narrow_scan(const Link& link);
   [[nodiscard]] bool begin_refill(Link& link);
@@ -150,6 +160,7 @@ class Sender : Component {
   void abandon_scan(Link& link);
   [[nodiscard]] Ms lag_behind(const Link& link, const Stamps& watermarks);
   void prepare_lanes(Now now, Link& link, bool is_first_attempt);
+  [[nodiscard]] bool may_scan(Now now, Link& link);
   void scan_early(Now now, Link& link);
   void pump_scan(Now now, Link& link);
   void finish_scan(Now now, Link& link);
@@ -173,6 +184,7 @@ class Sender : Component {
   const ClockWatch& clock_watch_;
   Ownership& ownership_;
   const Transfers& transfers_;
+  ProxyReplays proxy_;
   Hlc last_large_;
   bool is_leaving_ = false;
   Round round_;

@@ -11,11 +11,29 @@ bool Sender::lacks_writes_of(const Link& link, Origin origin) {
   return origin != link.peer().origin && watermarks_.of(origin) > theirs && store_.newest(origin) > theirs;
 }
 
-/// A writer that has ended replays nothing. Its writes need a scan of all origins, which would repeat the replays.
-bool Sender::may_replay(Now now, const Link& link) {
-  return std::ranges::none_of(watermarks_.all(), [&](const auto& row) {
-    return replica_.is_stalled(now, row.first) && lacks_writes_of(link, row.first);
-  });
+/// A catch-up of all origins includes the writes of ended writers anyway.
+bool Sender::may_act_as_proxy(const Link& link) const {
+  return link.speaks_replays() && has_lanes(link) &&
+         (link.streams.out() == Link::Out::live || !scans_[link].is_of_all());
+}
+
+/// Sends the writes of ended neighbours, and returns true if the stream may go on. The stream waits for these
+/// writes, because the peer's region invites no push while a stream is late.
+bool Sender::pump_proxy(Now now, Link& link) {
+  if (!may_act_as_proxy(link) || scans_[link].early_scan) return true;
+  std::vector<crdt::Outgoing> records;
+  while (proxy_.is_scanning(link)) {
+    if (!may_scan(now, link)) return false;
+    scan_looks_ += proxy_.scan(now, link, streams_[link].window.frame_bytes(), records);
+    send_records(now, link, records, {.wants_receipt = true});
+  }
+  return true;
+}
+
+void Sender::tend_proxy(Now now, Link& link) {
+  if (!may_act_as_proxy(link)) return;
+  if (streams_[link].held.empty()) proxy_.checkpoint(now, link);
+  if (proxy_.needs_report(now, link, streams_[link].sends_early)) request_report(now, link);
 }
 
 /// Returns true if a stream of this node to the peer's region is late.

@@ -84,7 +84,8 @@ void Sender::update_early(Now now, Link& link) {
   if (!link.is_established() || !link.speaks_receipts()) return;
   const bool is_live = link.streams.out() == Link::Out::live;
   const bool is_late =
-      is_live ? link.is_paced() && (stream.sends_early || stream.cursor.next != stream.cursor.end)
+      is_live ? link.is_paced() && (stream.sends_early || stream.cursor.next != stream.cursor.end ||
+                                    proxy_.is_scanning(link))
               : link.roles.role() != Role::none;
   if (!is_late) stream.live_at = now.steady;
   if (!is_late && !is_live) skip_changes(link);

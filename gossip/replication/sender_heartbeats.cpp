@@ -69,6 +69,7 @@ void Sender::send_round_heartbeat(Now now, Link& link, Stamps watermarks) {
     return acknowledge(now, link);
   }
   heartbeats_[link].sent_at = now.steady;
+  learn_stamps(watermarks, proxy_.watermarks_for(link));
   send_heartbeat(now, link,
                  Heartbeat{.watermarks = std::move(watermarks),
                            .answer = std::exchange(heartbeats_[link].answer_due, false)});
@@ -99,6 +100,7 @@ void Sender::on_report(Now now, Link& link) {
   heartbeats_[link].report_requested_at.reset();
   const bool is_behind = !unsafe_beyond(link, watermarks_.of(store_.self())).is_zero();
   if (link.streams.out() == Link::Out::live && is_behind) stop_stream(now, link);
+  if (may_act_as_proxy(link)) proxy_.on_report(now, link, streams_[link].sends_early);
   // If the peer still lacks writes that this node received before it began to relay, send them in a push. Do
   // so only once the previous push is acknowledged, since on a slow link this digest may predate it.
   Stamps watermarks = relayed_watermarks(now);

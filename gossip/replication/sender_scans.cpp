@@ -37,8 +37,6 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
   streams_[link].resume_at.reset();
   ++streams_[link].id;
   const bool is_push = kind == CatchUpKind::push, is_replay = kind == CatchUpKind::replay;
-  if (is_replay && resume_token.empty() && !may_replay(now, link))
-    return send_stopped(now, link, /*declines_replay=*/true);
   ++stats_.catch_ups;
   if (!resync_up_to.is_zero()) ++stats_.resyncs;
   const crdt::Visited visited = read_resume_token(resume_token, store_.self());
@@ -81,6 +79,7 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
     return;
   }
   prepare_lanes(now, link, resume_token.empty());
+  if (is_replay) proxy_.on_report(now, link, streams_[link].sends_early);
   pump(now, link);
 }
 
@@ -117,6 +116,15 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   skip_changes(link);
 }
 
+/// All scans share one budget of slots per turn of the event loop, and the oldest link uses it first. If all
+/// scans advanced evenly, each would take so long that the ring buffers of changes could overflow meanwhile.
+bool Sender::may_scan(Now now, Link& link) {
+  // A scan may visit millions of slots without sending anything, so a timer continues it.
+  if (scan_looks_ >= limits::slots_per_turn_max) timers_.now(Timer::pump);
+  return scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&
+         streams_[link].held.has_space() && is_window_open(now, link);
+}
+
 /// Sends the next frame of the backlog's early changes.
 void Sender::scan_early(Now now, Link& link) {
   CatchUpScan& catch_up = scans_[link];
@@ -147,12 +155,10 @@ void Sender::pump_scan(Now now, Link& link) {
   const bool resyncing = !catch_up.resync_up_to.is_zero();
   std::vector<crdt::Outgoing> records;
   bool done = false;
-  // All scans share one budget of slots per turn of the event loop, and the oldest link uses it first. If all
-  // scans advanced evenly, each would take so long that the ring buffers of changes could overflow meanwhile.
-  while (!done && scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&
-         streams_[link].held.has_space() && is_window_open(now, link)) {
+  while (!done && may_scan(now, link)) {
     if (catch_up.early_scan) {
       scan_early(now, link);
+      if (!pump_proxy(now, link)) return;
       continue;
     }
     // This node may have missed overwrites whose stubs are gone, so its values up to `unsafe` may be stale. A
@@ -170,9 +176,7 @@ void Sender::pump_scan(Now now, Link& link) {
                   .resume_token = done ? ResumeToken{}
                                        : make_resume_token(store_.self(), store_.visited(catch_up.scan))});
   }
-  if (done) return finish_scan(now, link);
-  // A scan may visit millions of slots without sending anything, so a timer continues it.
-  if (scan_looks_ >= limits::slots_per_turn_max) timers_.now(Timer::pump);
+  if (done) finish_scan(now, link);
 }
 
 void Sender::finish_scan(Now now, Link& link) {
@@ -248,6 +252,7 @@ void Sender::consider_push(Now now, Link& link, Origin wanted) {
       streams_[link].resume_at)
     return;
   if (!takes_push(link) || (has_backlog_for(link) && !lacks_writes_of(link, wanted))) return;
+  if (proxy_.is_left_to_proxy(now, link, wanted)) return;
   // A push cannot help a peer that lacks writes whose stubs this node has dropped. That peer needs a resync.
   if (!unsafe_up_to(replica_.gc_horizons_above(link), link.progress.watermarks()).is_zero()) return;
   // If this node's clock is over 2 × max_drift ahead of the peer's, the peer ignores its watermarks for other

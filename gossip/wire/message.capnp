@@ -160,8 +160,7 @@ struct Digest {
   absent @13 :List(AbsentRegion);  # Protocol 9. At most 64.
 
   replays @14 :Bool;
-  # Protocol 10. The catch-up that is requested or begins covers only its sender's own writes. With `stopped`:
-  # such a request is declined, because the receiver also lacks the writes of a node that has ended.
+  # Protocol 10. The catch-up that is requested or begins covers only its sender's own writes.
 
   cancels @15 :Bool;    # Protocol 10. Asks the receiver to stop its catch-up, which a neighbour's makes needless.
   wanted @16 :UInt64;   # Protocol 10. With `push`: an origin of which any lag is worth a push, or 0.

@@ -202,8 +202,7 @@ struct Digest {
   std::uint32_t requests = 0;  ///< With `stopped` or `begins`: number of catch-up requests read so far.
   Testimony testimony = {};
   AbsentRegions absent = {};  ///< A node that starts during a long cut learns of these regions only here.
-  /// The catch-up that is requested or begins is a replay, which covers only its sender's own writes. With
-  /// `stopped`: a replay is declined, because the receiver also lacks the writes of a node that has ended.
+  /// The catch-up that is requested or begins is a replay, which covers only its sender's own writes.
   bool replays = false;
   bool cancels =
       false;  ///< The receiver should stop its catch-up, because a neighbour of the sender takes one.

@@ -1,0 +1,140 @@
+#include "gossip/replication/proxy_replays.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace geolru::gossip {
+namespace {
+
+bool has_reached(const Link& link, const Stamps& stamps) {
+  return unsafe_up_to(stamps, link.progress.watermarks()).is_zero();
+}
+
+}  // namespace
+
+const ProxyReplays::Replay* ProxyReplays::find(const Link& link) const {
+  const auto found = replays_.find(link.peer().origin);
+  return found != replays_.end() ? &found->second : nullptr;
+}
+
+bool ProxyReplays::is_scanning(const Link& link) const {
+  const Replay* const replay = find(link);
+  return replay != nullptr && !replay->current.scans.empty();
+}
+
+bool ProxyReplays::is_proxy(Now now) const {
+  return std::ranges::none_of(cluster_.membership.all(), [&](const auto& row) {
+    const auto& [origin, member] = row;
+    return member.region == options_.region && !member.left && !replica_.is_stalled(now, origin) &&
+           std::pair{member.began, origin} < std::pair{cluster_.roster.began(), store_.self()};
+  });
+}
+
+/// Without a backlog, the last moments of an ended writer are left to anti-entropy.
+bool ProxyReplays::is_scan_due(Now now, const Link& link, bool is_late) {
+  if (is_scanning(link) || !is_proxy(now)) return false;
+  const Replay* const replay = find(link);
+  return std::ranges::any_of(cluster_.watermarks.all(), [&](const auto& row) {
+    const auto& [origin, ours] = row;
+    Hlc theirs = link.progress.watermarks().find(origin);
+    if (replay != nullptr) {
+      if (crdt::find_stamp(replay->current.omitted, origin) > theirs) return replica_.is_stalled(now, origin);
+      theirs = std::max(theirs, crdt::find_stamp(replay->current.promised, origin));
+    }
+    return ours.ms() - theirs.ms() > (is_late ? Ms{0} : timing::stream_gap) &&
+           replica_.is_stalled(now, origin) && !cluster_.watermarks.was_abroad(origin) &&
+           store_.newest(origin) > theirs;
+  });
+}
+
+bool ProxyReplays::needs_report(Now now, const Link& link, bool is_late) {
+  const Replay* const replay = find(link);
+  return is_scan_due(now, link, is_late) ||
+         (replay != nullptr && !has_reached(link, replay->current.omitted));
+}
+
+void ProxyReplays::on_report(Now now, const Link& link, bool is_late) {
+  if (!is_scan_due(now, link, is_late)) return;
+  if (replays_.size() >= limits::catch_ups_kept_max)
+    std::erase_if(replays_, [&](const auto& row) { return links_.with(row.first) == nullptr; });
+  Position& position = replays_[link.peer().origin].current;
+  Stamps held_there = link.progress.watermarks().sorted();
+  learn_stamps(held_there, position.promised);
+  position = {.scans = std::vector(2, store_.begin_scan({.watermarks = std::move(held_there)})),
+              .promised = cluster_.watermarks.all()};
+  std::erase_if(position.promised,
+                [&](const auto& row) { return row.second <= link.progress.watermarks().find(row.first); });
+  omit_running(now, link, position);
+  timers_.now(Timer::pump);
+}
+
+/// After a cut, a running writer of another region seems stalled at first, so this is repeated in every round.
+void ProxyReplays::omit_running(Now now, const Link& link, Position& position) {
+  for (const auto& [origin, watermark] : cluster_.watermarks.all()) {
+    if (replica_.is_stalled(now, origin) && origin != link.peer().origin) continue;
+    for (crdt::Scan& scan : position.scans)
+      crdt::raise_stamp(scan.filter.watermarks, origin, Hlc{~std::uint64_t{0}});
+    crdt::raise_stamp(position.omitted, origin, Hlc{});
+  }
+  std::erase_if(position.promised, [&](const auto& row) {
+    return std::ranges::binary_search(position.omitted, row.first, {}, &Stamps::value_type::first);
+  });
+}
+
+std::size_t ProxyReplays::scan(Now now, const Link& link, std::size_t bytes,
+                               std::vector<crdt::Outgoing>& out) {
+  Position& position = replays_.at(link.peer().origin).current;
+  const bool is_early = position.scans.size() > 1;
+  const crdt::EarlyProgress early{.scanned = is_early ? Stamps{} : position.promised};
+  const crdt::Lane lane{
+      .rules = &store_.options().key_rules, .is_early = is_early, .behind = &early, .sends_stubs = true};
+  const bool is_done = store_.scan(position.scans.back(), bytes, now.wall, out, {}, lane);
+  const std::size_t looks = position.scans.back().looks;
+  if (is_done) position.scans.pop_back();
+  if (!position.scans.empty()) return looks;
+  for (auto& [origin, newest] : position.omitted) newest = store_.newest(origin);
+  return looks;
+}
+
+Stamps ProxyReplays::watermarks_for(const Link& link) const {
+  const Replay* const replay = find(link);
+  const bool is_safe =
+      replay != nullptr && replay->confirmed.scans.empty() && has_reached(link, replay->confirmed.omitted);
+  return is_safe ? replay->confirmed.promised : Stamps{};
+}
+
+void ProxyReplays::checkpoint(Now now, const Link& link) {
+  const auto found = replays_.find(link.peer().origin);
+  if (found == replays_.end()) return;
+  Replay& replay = found->second;
+  if (!replay.current.scans.empty()) omit_running(now, link, replay.current);
+  if (!replay.sent) replay.sent = {now.steady, replay.current};
+  if (has_reached(link, replay.current.promised)) replays_.erase(found);
+}
+
+void ProxyReplays::on_pong(const Link& link, SteadyMs sent_at) {
+  const auto found = replays_.find(link.peer().origin);
+  if (found == replays_.end() || !found->second.sent || sent_at <= found->second.sent->first) return;
+  found->second.confirmed = std::exchange(found->second.sent, std::nullopt)->second;
+}
+
+void ProxyReplays::rewind(const Link& link) {
+  if (const auto found = replays_.find(link.peer().origin); found != replays_.end())
+    found->second = {.current = found->second.confirmed, .confirmed = found->second.confirmed};
+}
+
+bool ProxyReplays::is_left_to_proxy(Now now, const Link& link, Origin writer) const {
+  const Member* const ended = cluster_.membership.find(writer);
+  if (!link.speaks_replays() || writer == Origin::none || !replica_.is_stalled(now, writer)) return false;
+  // A restart removes the old incarnation from the membership, so its region is unknown.
+  const auto may_be_proxy = [&](const Member& member) {
+    return (ended == nullptr || member.region == ended->region) && !replica_.is_stalled(now, member.origin);
+  };
+  return std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
+    const auto& [origin, member] = row;
+    const Ms lag = cluster_.watermarks.of(origin).ms() - link.progress.watermarks().find(origin).ms();
+    return lag > timing::stream_gap && may_be_proxy(member);
+  });
+}
+
+}  // namespace geolru::gossip
