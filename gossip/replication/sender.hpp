@@ -152,7 +152,7 @@ class Sender : Component {
   [[nodiscard]] bool may_act_as_proxy(const Link& link) const;
   [[nodiscard]] bool pump_proxy(Now now, Link& link);
   void tend_proxy(Now now, Link& link);
-  [[nodiscard]] bool has_backlog_for(const Link& peer) const;
+  [[nodiscard]] bool has_backlog_for(Now now, const Link& peer) const;
   void narrow_scan(const Link& link);
   [[nodiscard]] bool begin_refill(Link& link);
   void watch_backlog(Now now, Link& link);

@@ -36,11 +36,19 @@ void Sender::tend_proxy(Now now, Link& link) {
   if (proxy_.needs_report(now, link, streams_[link].sends_early)) request_report(now, link);
 }
 
-/// Returns true if a stream of this node to the peer's region is late.
-bool Sender::has_backlog_for(const Link& peer) const {
+/// Returns true if a stream of this node to the peer's region is late. Just after a cut, that shows only in the
+/// acknowledgements, because the stream has yet to begin or its writes wait in the socket.
+bool Sender::has_backlog_for(Now now, const Link& peer) const {
+  const WallMs lately = store_.clock().now(now.wall) - timing::acknowledged_within;
   return peer.is_paced() && links_.any_established([&](const Link& link) {
-    return streams_[link].sends_early && link.streams.out() != Link::Out::idle &&
-           link.peer().region == peer.peer().region;
+    if (link.peer().region != peer.peer().region) return false;
+    const bool is_idle = link.streams.out() == Link::Out::idle;
+    if (streams_[link].sends_early && !is_idle) return true;
+    const Hlc acknowledged = link.progress.watermarks().find(store_.self());
+    const bool is_starting = now.steady - streams_[link].live_at < timing::relink_wait;
+    return link.speaks_replays() && link.roles.role() == Role::ingress && is_starting &&
+           now.steady - link.activity.heard_at() < timing::stream_gap && acknowledged.ms() < lately &&
+           store_.newest(store_.self()) > acknowledged;
   });
 }
 

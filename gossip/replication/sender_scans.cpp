@@ -251,7 +251,7 @@ void Sender::consider_push(Now now, Link& link, Origin wanted) {
   if (clock_watch_.is_wrong() || link.streams.out() == Link::Out::scanning || is_busy ||
       streams_[link].resume_at)
     return;
-  if (!takes_push(link) || (has_backlog_for(link) && !lacks_writes_of(link, wanted))) return;
+  if (!takes_push(link) || (has_backlog_for(now, link) && !lacks_writes_of(link, wanted))) return;
   if (proxy_.is_left_to_proxy(now, link, wanted)) return;
   // A push cannot help a peer that lacks writes whose stubs this node has dropped. That peer needs a resync.
   if (!unsafe_up_to(replica_.gc_horizons_above(link), link.progress.watermarks()).is_zero()) return;
