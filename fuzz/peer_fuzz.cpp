@@ -232,7 +232,8 @@ class Siege {
                       .requests = number() & 3,
                       .replays = input_.flag(),
                       .cancels = input_.flag(),
-                      .wanted = input_.flag() ? origin() : Origin::none};
+                      .wanted = input_.flag() ? origin() : Origin::none,
+                      .continues = input_.flag()};
       case 1:
         return Records{.stream = number() & 3,
                        .resync = input_.flag(),

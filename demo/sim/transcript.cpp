@@ -174,6 +174,7 @@ std::string Transcript::describe(const gossip::Digest& d) const {
   std::string text = std::string{"digest, asks "} + asks[static_cast<std::size_t>(d.request)];
   if (!d.resync_up_to.is_zero()) text += " up to " + short_stamp(d.resync_up_to);
   if (d.replays) text += ", replay";
+  if (d.continues) text += ", continues";
   if (d.cancels) text += ", cancels";
   if (d.wanted != Origin::none) text += " for " + origin(d.wanted);
   if (d.quarantined) text += ", silent";

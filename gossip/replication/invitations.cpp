@@ -81,6 +81,12 @@ void Invitations::invite(Now now, Link& link, Origin writer) {
   digests_.complete(now, link, digest);
 }
 
+bool Invitations::needs_detour(Now now) const {
+  return has_detour_ || std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
+           return row.second.region != options_.region && is_wanted(now, row.second);
+         });
+}
+
 /// Returns true if pushes have advanced the writer's watermark lately.
 bool Invitations::has_detour(Now now, Origin writer) const {
   const Ms absent_for = cluster_.inflow.absent_for(now, writer);

@@ -22,8 +22,8 @@ class Invitations : Component {
   void on_round(Now now);
   /// Called when a catch-up or a push from the peer has ended.
   void on_catch_up_ended(Now now, const Link& link);
-  /// Returns true while pushes bring the writes of a writer in another region whose stream is absent.
-  [[nodiscard]] bool has_detour() const { return has_detour_; }
+  /// Returns true while pushes are invited for a writer in another region whose stream is absent.
+  [[nodiscard]] bool needs_detour(Now now) const;
 
  private:
   void take_detours(Now now);

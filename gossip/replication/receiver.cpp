@@ -25,6 +25,8 @@ Verdict Receiver::on_digest(Now now, Link& link, const Digest& digest) {
     return ProtocolError{&EngineStats::rejected_out_of_turn,
                          "its digest is of origins that it did not greet with"};
   if (digest.begins != 0) catch_up_client_.on_begin(now, link, digest);
+  if (digest.continues && streams_[link].refused == digest.begins - 1)
+    refuse(now, link, digest.begins, streams_[link].refused_stamp);
   if (digest.request != Request::report) sender_.on_report(now, link);
   if (digest.members_hash != cluster_.membership.hash()) cluster_.roster.send_members(now, link);
   if (digest.cancels) sender_.cancel_scan(now, link);
@@ -55,6 +57,7 @@ bool Receiver::skips(const Link& link, std::uint32_t stream) const {
 void Receiver::refuse(Now now, Link& link, std::uint32_t stream, const Stamp& stamp) {
   ++stats_.refused_stamps;
   streams_[link].refused = stream;
+  streams_[link].refused_stamp = stamp;
   const Ms ahead = stamp.hlc.ms() - now.wall;
   const Ms wait = std::clamp(ahead - store_.clock().drift_max(), Ms{1}, Ms{0xffffffff});
   if (ahead > store_.clock().drift_max()) {

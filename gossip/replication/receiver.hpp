@@ -59,7 +59,8 @@ class Receiver : Component {
   struct InboundStream {
     std::uint32_t live = 0;                // The stream whose catch-up has ended. Only its heartbeats count.
     std::optional<std::uint32_t> refused;  // The stream whose further messages are skipped.
-    bool receipt_due = false;              // Records have arrived since the last receipt.
+    Stamp refused_stamp;
+    bool receipt_due = false;  // Records have arrived since the last receipt.
   };
 
   [[nodiscard]] bool skips(const Link& link, std::uint32_t stream) const;

@@ -71,7 +71,10 @@ class Sender : Component {
   void await_held(Now now, const Link& link);
   /// Returns the stamp of this node's latest write with a large value that it has sent to any peer, or zero.
   [[nodiscard]] Hlc last_large() const { return last_large_; }
-  void forget(Link& link) { abandon_scan(link); }
+  void forget(Link& link) {
+    abandon_scan(link);
+    proxy_.rewind(link);
+  }
   void start_over() {
     pushes_.clear();
     proxy_.clear();
@@ -81,9 +84,9 @@ class Sender : Component {
 
   /// Starts sending every write above the peer's watermarks, from `resume_token` on. A non-zero
   /// `resync_up_to` makes the catch-up a resync, which also lists every entry up to that stamp, so that the
-  /// peer can drop the unlisted ones.
+  /// peer can drop the unlisted ones. A push that `continues` omits what the push before it has just sent.
   void start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind kind,
-                      const ResumeToken& resume_token = {});
+                      const ResumeToken& resume_token = {}, bool continues = false);
   /// Called when the peer's digest invites an anti-entropy push. Starts one if the peer lacks writes.
   /// Any lag of the origin `wanted` is worth a push.
   void consider_push(Now now, Link& link, Origin wanted);
@@ -158,12 +161,13 @@ class Sender : Component {
   void watch_backlog(Now now, Link& link);
 
   void abandon_scan(Link& link);
-  [[nodiscard]] Ms lag_behind(const Link& link, const Stamps& watermarks);
+  [[nodiscard]] Ms lag_behind(const Stamps& held_there, const Stamps& watermarks);
   void prepare_lanes(Now now, Link& link, bool is_first_attempt);
   [[nodiscard]] bool may_scan(Now now, Link& link);
   void scan_early(Now now, Link& link);
   void pump_scan(Now now, Link& link);
   void finish_scan(Now now, Link& link);
+  void continue_detour(Now now, Link& link);
   [[nodiscard]] PushHistory::Orphans orphans(Now now) const;
   [[nodiscard]] bool may_lack_unmarked_orphans(Now now, const Link& link) const;
   void leave_out_delivered(const Link& link, Stamps& held_there);

@@ -24,7 +24,7 @@ void Sender::on_catch_up_request(Now now, Link& link, const Digest& request) {
 }
 
 void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind kind,
-                            const ResumeToken& resume_token) {
+                            const ResumeToken& resume_token, bool continues) {
   CatchUpScan& catch_up = scans_[link];
   if (clock_watch_.is_wrong()) return stop_stream(now, link);
   Outbox::defer(link).catch_up.reset();
@@ -51,8 +51,13 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
       if (writer->relays()) learn_stamp(heartbeats_[link].relayed_from, origin, watermarks_.of(origin));
   }
   const Hlc behind = unsafe_up_to(replica_.gc_horizons_above(link), link.progress.watermarks());
-  catch_up = {.kind = kind, .resync_up_to = resync_up_to.is_zero() ? Hlc{} : std::max(resync_up_to, behind)};
   Stamps held_there = link.progress.watermarks().sorted();
+  if (continues) {
+    learn_stamps(held_there, catch_up.promised);
+    crdt::raise_stamp(held_there, link.peer().origin, Hlc{~std::uint64_t{0}});
+  }
+  catch_up = {.kind = kind, .resync_up_to = resync_up_to.is_zero() ? Hlc{} : std::max(resync_up_to, behind)};
+  catch_up.began_at = now.steady;
   if (is_push) leave_out_delivered(link, held_there);
   // Record which writes of dead nodes this scan will deliver. Do so before it starts, since it may miss
   // writes that arrive later. A resumed scan skips part of the store, so it is credited with none of them.
@@ -60,7 +65,7 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
                    is_push ? watermarks_.all() : Stamps{}, is_push);
   crdt::ScanFilter filter{std::move(held_there), catch_up.resync_up_to,
                           is_replay ? store_.self() : Origin::none};
-  if (is_push) filter.sent_before = pushes_.sent_before(link);
+  if (is_push) filter.sent_before = continues ? streams_[link].cursor.next : pushes_.sent_before(link);
   catch_up.scan = store_.begin_scan(std::move(filter), visited);
   link.streams.become_scanning();
   // Build the digest after begin_scan(): a write forgotten earlier then shows in the digest's GC horizons,
@@ -70,6 +75,7 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
   digest.begins = streams_[link].id;
   digest.resumes = is_resumed;
   digest.replays = is_replay;
+  digest.continues = continues;
   digest.requests = streams_[link].requests;
   digests_.complete(now, link, digest);
   if (resync_up_to.is_zero() &&
@@ -84,10 +90,10 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
 }
 
 /// Returns the longest span of writes that the peer lacks below `watermarks`, among the origins that it knows.
-Ms Sender::lag_behind(const Link& link, const Stamps& watermarks) {
+Ms Sender::lag_behind(const Stamps& held_there, const Stamps& watermarks) {
   Ms lag{};
   for (const auto& [origin, ours] : watermarks) {
-    const Hlc theirs = link.progress.watermarks().find(origin);
+    const Hlc theirs = crdt::find_stamp(held_there, origin);
     if (!theirs.is_zero() && ours.ms() - theirs.ms() > std::max(lag, timing::stream_gap))
       lag = std::max(lag, std::min(ours, store_.newest(origin)).ms() - theirs.ms());
   }
@@ -106,7 +112,7 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   if (!has_lanes(link) || !is_first_attempt) return;
   const bool is_replay = catch_up.kind == CatchUpKind::replay;
   catch_up.promised = is_replay ? Stamps{{store_.self(), watermarks_.of(store_.self())}} : watermarks_.all();
-  const Ms lag = lag_behind(link, catch_up.promised);
+  const Ms lag = lag_behind(catch_up.scan.filter.watermarks, catch_up.promised);
   // After a cut, many scans begin at once, and the first window of a cancelled one is wasted.
   if (lag > timing::stream_gap) stream.window.start_slowly(now.steady);
   // A second scan would not pay for a short push, nor for a peer that has nothing to invalidate.
@@ -205,6 +211,18 @@ void Sender::finish_scan(Now now, Link& link) {
   Heartbeat end{.complete = true, .resync = resyncing, .gc_horizons = missed};
   end.answer = scans_[link].kind == CatchUpKind::push || is_leaving_;
   heartbeat_in_turn(now, link, std::move(end));
+  if (scans_[link].kind == CatchUpKind::push) continue_detour(now, link);
+}
+
+/// Starts the next push of a busy detour at once. Awaiting the invitation would idle the line for a round trip,
+/// and each such pause lengthens the pushes, and so the lag, several times over.
+void Sender::continue_detour(Now now, Link& link) {
+  const Origin writer = std::exchange(streams_[link].detour_for, Origin::none);
+  const bool was_busy = now.steady - scans_[link].began_at >= timing::detour_interval;
+  if (link.speaks_replays() && was_busy && !streams_[link].pending &&
+      outbox_.can_send(link, Priority::data) &&
+      watermarks_.of(writer) > crdt::find_stamp(scans_[link].promised, writer))
+    start_catch_up(now, link, {}, CatchUpKind::push, {}, /*continues=*/true);
 }
 
 /// Summarises, for each node that seems dead, the stored writes that it made after its last watermark.
@@ -247,6 +265,7 @@ bool Sender::is_streamed(Now now, const Link& link, Origin origin) const {
 }
 
 void Sender::consider_push(Now now, Link& link, Origin wanted) {
+  if (wanted != Origin::none) streams_[link].detour_for = wanted;
   const bool is_busy = link.window.unsent() >= limits::link_window_bytes / 2;
   if (clock_watch_.is_wrong() || link.streams.out() == Link::Out::scanning || is_busy ||
       streams_[link].resume_at)

@@ -38,6 +38,7 @@ struct OutboundStream {
       false;  ///< The catch-up has resumed another, whose watermark `covered` does not include yet.
   CatchUpWindow window;  ///< Carries over from one stream to the next.
   Trend trend;
+  Origin detour_for{};        ///< The writer for which the peer has invited a push since the last push ended.
   std::uint64_t records = 0;  ///< Number of records sent on the link.
 
   SteadyMs live_at{};             ///< When the stream was last up to date, or last not needed by the peer.
@@ -72,6 +73,7 @@ struct CatchUpScan {
   Stamps promised;                ///< The watermarks that the scan delivers. Empty if it resumes another.
   Hlc resync_up_to;        ///< A resync confirms all entries up to this stamp. Zero in a plain catch-up.
   ResumeToken sent_token;  ///< The last resume token that was sent.
+  SteadyMs began_at{};
 
   /// Returns true if the scan sends the writes of all origins.
   [[nodiscard]] bool is_of_all() const { return kind == CatchUpKind::whole || kind == CatchUpKind::push; }

@@ -158,7 +158,8 @@ Digest decode_one(schema::Digest::Reader from) {
           .absent = absent_regions(from.getAbsent()),
           .replays = from.getReplays(),
           .cancels = from.getCancels(),
-          .wanted = Origin{from.getWanted()}};
+          .wanted = Origin{from.getWanted()},
+          .continues = from.getContinues()};
 }
 
 Heartbeat decode_one(schema::Heartbeat::Reader from) {

@@ -277,6 +277,7 @@ Frame encode_one(const Digest& digest) {
     to.setResumes(digest.resumes);
     to.setRequests(digest.requests);
     to.setReplays(digest.replays);
+    to.setContinues(digest.continues);
     to.setCancels(digest.cancels);
     to.setWanted(static_cast<std::uint64_t>(digest.wanted));
     if (!digest.resume_token.empty()) to.setResumeToken(data(digest.resume_token));

@@ -164,6 +164,7 @@ struct Digest {
 
   cancels @15 :Bool;    # Protocol 10. Asks the receiver to stop its catch-up, which a neighbour's makes needless.
   wanted @16 :UInt64;   # Protocol 10. With `push`: an origin of which any lag is worth a push, or 0.
+  continues @17 :Bool;  # Protocol 10. With `begins`: if the previous stream was refused, so must this one be.
 }
 
 struct AbsentRegion {

@@ -208,6 +208,8 @@ struct Digest {
       false;  ///< The receiver should stop its catch-up, because a neighbour of the sender takes one.
   Origin wanted =
       Origin::none;  ///< With `push`: a writer whose stream is absent, so any lag is worth a push.
+  /// With `begins`: the push omits the records of the previous stream, although they are not confirmed yet.
+  bool continues = false;
 };
 
 /// Writes of one stream, which the receiver merges in order.
