@@ -73,6 +73,9 @@ void Sender::on_receipt(Now now, Link& link, const Receipt& receipt) {
 }
 
 void Sender::on_tick(Now now, Link& link) {
+  // After a cut, all links resume at once, and most of their relays are about to be dropped.
+  if (link.is_paced() && now.steady - timing::catch_up_stall >= link.receipt_overdue_at())
+    streams_[link].window.start_slowly(now.steady);
   watch_backlog(now, link);
   tend_proxy(now, link);
   if (streams_[link].resume_at && now.steady >= *streams_[link].resume_at) {

@@ -26,7 +26,9 @@ void Sender::on_catch_up_request(Now now, Link& link, const Digest& request) {
 void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind kind,
                             const ResumeToken& resume_token, bool continues) {
   CatchUpScan& catch_up = scans_[link];
-  if (clock_watch_.is_wrong()) return stop_stream(now, link);
+  const bool is_push = kind == CatchUpKind::push, is_replay = kind == CatchUpKind::replay;
+  if (clock_watch_.is_wrong() || (is_replay && link.roles.role() == Role::none))
+    return stop_stream(now, link);
   Outbox::defer(link).catch_up.reset();
   if (!outbox_.can_send(link, Priority::data)) {
     Outbox::defer(link).catch_up = {.resync_up_to = resync_up_to, .kind = kind, .from = resume_token};
@@ -36,7 +38,6 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
   Outbox::defer(link).stopped = false;  // Cancel an unsent "stopped": it would end the new stream.
   streams_[link].resume_at.reset();
   ++streams_[link].id;
-  const bool is_push = kind == CatchUpKind::push, is_replay = kind == CatchUpKind::replay;
   ++stats_.catch_ups;
   if (!resync_up_to.is_zero()) ++stats_.resyncs;
   const crdt::Visited visited = read_resume_token(resume_token, store_.self());
@@ -113,8 +114,10 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   const bool is_replay = catch_up.kind == CatchUpKind::replay;
   catch_up.promised = is_replay ? Stamps{{store_.self(), watermarks_.of(store_.self())}} : watermarks_.all();
   const Ms lag = lag_behind(catch_up.scan.filter.watermarks, catch_up.promised);
-  // After a cut, many scans begin at once, and the first window of a cancelled one is wasted.
-  if (lag > timing::stream_gap) stream.window.start_slowly(now.steady);
+  // After a cut, a writer tries several relays at once and keeps one. The others' first windows are wasted, so a
+  // backlog begins with a small window. A writer that started during the cut has no watermark to show its lag.
+  const bool lacks_all = is_replay && stream.covered.is_zero() && !store_.newest(store_.self()).is_zero();
+  if (lag > timing::stream_gap || lacks_all) stream.window.start_slowly(now.steady);
   // A second scan would not pay for a short push, nor for a peer that has nothing to invalidate.
   const bool is_short = catch_up.kind == CatchUpKind::push && lag < timing::relink_wait;
   if (is_short || (!is_replay && stream.covered.is_zero() && lag == Ms{0})) return;
