@@ -103,7 +103,7 @@ class MemberEngine final : public Engine, Component {
   Incarnation incarnation_;
   Deciding deciding_{*state_, cluster_, replication_, fetcher_, sessions_};
   ReserveWatch reserve_watch_{*state_};
-  RowSweep row_sweep_{*state_, cluster_, replication_.replica};
+  RowSweep row_sweep_{*state_, cluster_, replication_.replica, replication_.invitations};
   KeyLister key_lister_{*state_};
   ReadReports read_reports_{*state_, cluster_.ownership, fetcher_};
   FollowerLinks followers_{*state_, cluster_, replication_, sessions_};

@@ -14,6 +14,8 @@ constexpr Ms heard_of_within{1'000};
 /// A scan spreads the erases of a whole store over this time, but makes at least 100 in a second.
 constexpr Ms sweep_time{60'000};
 constexpr std::size_t erases_per_tick_min = 25;
+/// On a strained line, the erases could raise the lag until it looks like another cut, with another sweep.
+constexpr std::size_t strained_slowdown = 4;
 constexpr std::size_t keys_per_step = 512;
 
 }  // namespace
@@ -23,6 +25,8 @@ void RowSweep::on_tick(Now now) {
     watch(now);
     if (!scan_) begin_scan_if_due(now);
     erases_left_ = scan_ ? scan_->erases_per_tick : 0;
+    if (scan_ && (cluster_.inflow.is_any_late_but(Origin::none) || invitations_.needs_detour(now)))
+      erases_left_ /= strained_slowdown;
   }
   timers_.set(Timer::rows, watched_at_ + watch_interval);
   if (!scan_ || erases_left_ == 0) return;

@@ -13,14 +13,14 @@
 #include <string>
 
 #include "gossip/cluster/cluster_state.hpp"
-#include "gossip/replication/replica.hpp"
+#include "gossip/replication/invitations.hpp"
 
 namespace geolru::gossip {
 
 class RowSweep : Component {
  public:
-  RowSweep(Context& context, const ClusterState& cluster, Replica& replica)
-      : Component{context}, cluster_{cluster}, replica_{replica} {
+  RowSweep(Context& context, const ClusterState& cluster, Replica& replica, const Invitations& invitations)
+      : Component{context}, cluster_{cluster}, replica_{replica}, invitations_{invitations} {
     if (store_.options().replicated && !store_.options().key_rules.empty()) timers_.now(Timer::rows);
   }
 
@@ -59,6 +59,7 @@ class RowSweep : Component {
 
   const ClusterState& cluster_;
   Replica& replica_;
+  const Invitations& invitations_;
   SteadyMs watched_at_{};
   std::map<std::string, Region, std::less<>> regions_;
   std::deque<Loss> ended_;  // The losses whose sweep is not yet due, or waits for a running scan.
