@@ -71,6 +71,7 @@ class SlowLinkCheck final : Watcher {
 
   // -- Users -----------------------------------------------------------------------------------------
 
+  bool are_pages_early() const { return shape_.page_bytes <= crdt::Lane::early_value_bytes_max; }
   NodeId member_of(std::size_t region) { return region + shape_.regions * random_.below(shape_.members); }
   void write(NodeId node, const std::string& key, std::size_t bytes) {
     if (!world_.awake(node)) return;
@@ -126,7 +127,7 @@ class SlowLinkCheck final : Watcher {
   Us strike() {
     world_.happened("the fault begins");
     // Small pages are early changes themselves, and their backlog fills the line.
-    must_erases_overtake_ = shape_.page_bytes > 256;
+    must_erases_overtake_ = !are_pages_early();
     if (shape_.fault == SlowLink::Fault::cut || shape_.fault == SlowLink::Fault::deploy) return cut();
     if (shape_.fault == SlowLink::Fault::outage) return outage();
     if (shape_.fault == SlowLink::Fault::thin) {
@@ -134,7 +135,7 @@ class SlowLinkCheck final : Watcher {
       thin_ = member_of(1);
       std::erase(readers_, thin_);
       world_.network().set_read_rate(*thin_, shape_.bytes_per_s / 20);
-      return replacement_time * shape_.load_percent / 100;
+      return 0s;
     }
     if (shape_.fault == SlowLink::Fault::burst) {
       const NodeId writer = member_of(0);
@@ -171,7 +172,7 @@ class SlowLinkCheck final : Watcher {
     const Origin ended = world_.store(0).self();
     world_.crash(0);
     world_.start(0);
-    if (!shape_.restarts_late || shape_.page_bytes <= crdt::Lane::early_value_bytes_max) return;
+    if (!shape_.restarts_late || are_pages_early()) return;
     // No watermark covers the writes of the last moment, which anti-entropy brings after the backlog.
     world_.events().after(2 * redial_time + 4s, [=, this, covered = world_.now() - 500ms] {
       for (const Write& write : writes_[ended]) {
@@ -195,8 +196,6 @@ class SlowLinkCheck final : Watcher {
 
   /// The longest pause between two attempts to connect, during which a healed line has no link.
   static constexpr Us redial_time = 5s;
-  /// A backlog grows for this long before its writer replaces the relay.
-  static constexpr Us replacement_time = 4s;
 
   // -- Promises --------------------------------------------------------------------------------------
 
@@ -223,11 +222,7 @@ class SlowLinkCheck final : Watcher {
 
   void check_recovery(Us backlog) {
     world_.happened("the fault ends");
-    // The small values that are written during a region's scan cross beside it, in it, and in the replays.
-    const bool is_scan = shape_.fault == SlowLink::Fault::deploy || shape_.fault == SlowLink::Fault::outage;
-    const unsigned slack =
-        is_scan && (shape_.page_bytes <= crdt::Lane::early_value_bytes_max || shape_.restarts_late) ? 2 : 1;
-    const Us allowed = 2 * slack * backlog * 100 / (100 - shape_.load_percent) + 15s, began = world_.now();
+    const Us allowed = 2 * backlog * 100 / (100 - shape_.load_percent) + 15s, began = world_.now();
     for (Us lagged_at = began; world_.now() - lagged_at < 8s;) {
       use_for(step);
       if (lag() >= lag_max) lagged_at = world_.now();
@@ -237,9 +232,7 @@ class SlowLinkCheck final : Watcher {
                           std::to_string(allowed / 1s) + " s");
       }
     }
-    // After a restart, the scan also repeats the backlog of the streams that have outlived the cut.
-    const unsigned halves = shape_.fault == SlowLink::Fault::deploy ? 4 : 2 + slack;
-    if (2 * crossed_ > halves * written_)
+    if (2 * crossed_ > 3 * written_)
       callers_.fail("Crossings", 1,
                     std::to_string(crossed_) + " bytes crossed for " + std::to_string(written_));
   }

@@ -7,9 +7,6 @@
 //   Sessions    No session that a member held goes missing there.
 //   Detour      Two regions that reach each other only through a third settle at a lag below 3 s.
 //   Delivery    A watermark covers only writes that have arrived, and in the end every member has every value.
-//
-// A region that is empty, or lacks the writes of a member that has ended, needs a whole scan. Values may then cross
-// twice, and if they are all small or the scan meets a running backlog, Recovery allows four times. An empty region's bulk values get no such allowance.
 #pragma once
 
 #include <cstdint>
