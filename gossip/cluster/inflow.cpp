@@ -30,12 +30,20 @@ void Inflow::on_round(Now now) {
     const WallMs has_until = std::max(watermarks_.of(origin).ms(), member.began);
     Writer& writer = writers_.try_emplace(origin, Writer{now.steady, has_until}).first->second;
     const Ms lag = time - std::exchange(writer.had_until, has_until);
-    if (!std::ranges::binary_search(origins, origin)) continue;
-    if (member.region != options_.region) watermarks_.note_streamed(origin, now.steady);
-    if (lag > timing::stream_gap) late_.insert(origin);
-    const bool has_returned =
-        now.steady - std::exchange(writer.streamed_at, now.steady) >= timing::stream_gap;
-    if (has_records || has_returned)
+    const auto has_returned = [&](SteadyMs& last) {
+      return now.steady - std::exchange(last, now.steady) >= timing::stream_gap;
+    };
+    // After a cut, a writer may be heard before any stream of its region has begun.
+    const Link* const link = links_.with(origin);
+    bool has_backlog = link != nullptr && link->speaks_replays() &&
+                       now.steady - link->activity.heard_at() <= timing::round_interval &&
+                       has_returned(writer.heard_at);
+    if (std::ranges::binary_search(origins, origin)) {
+      if (member.region != options_.region) watermarks_.note_streamed(origin, now.steady);
+      if (lag > timing::stream_gap) late_.insert(origin);
+      has_backlog = has_returned(writer.streamed_at) || has_records;
+    }
+    if (has_backlog)
       backlog_until_ =
           std::max(backlog_until_, now.steady + std::min(lag - timing::stream_gap, timing::relink_wait));
   }

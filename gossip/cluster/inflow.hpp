@@ -40,6 +40,7 @@ class Inflow : Component {
   struct Writer {
     SteadyMs streamed_at;
     WallMs had_until;  // The writer's watermark in the previous round.
+    SteadyMs heard_at{};
   };
 
   [[nodiscard]] std::vector<Origin> streamed(Now now) const;
