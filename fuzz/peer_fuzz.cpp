@@ -265,7 +265,7 @@ class Siege {
       case 7:
         return ChunkRequest{.wanted = wanted(), .offset = number(), .begins = input_.flag()};
       case 8:
-        return Chunk{.wanted = wanted(), .offset = number()};
+        return Chunk{.wanted = wanted(), .offset = number(), .precedes_record = input_.flag()};
       case 9:
         return audit();
       case 10:

@@ -51,13 +51,14 @@ struct Lane {
   bool is_early = false;  ///< Omits bulk values.
   const EarlyProgress* behind =
       nullptr;  ///< If set, omits the erases and values that this early lane has sent.
-  /// An erase that a bulk value has replaced travels early as the stub of that value.
+  /// An erase that a bulk value has replaced travels early as the stub of that value. A peer that
+  /// understands this also takes large sessions early.
   bool sends_stubs = false;
   std::size_t value_bytes_max = early_value_bytes_max;  ///< Longer values are bulk, unless they are sessions.
 
   [[nodiscard]] bool is_bulk(const Block& block) const {
     return block.value().size() > value_bytes_max &&
-           (is_large(block) || rules->of(block.key()) != KeyRule::session);
+           ((is_large(block) && !sends_stubs) || rules->of(block.key()) != KeyRule::session);
   }
 };
 

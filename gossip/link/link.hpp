@@ -31,6 +31,7 @@ struct Link {
   [[nodiscard]] bool speaks_replays() const {
     return !is_near() && peer().version >= protocol_version_of_replays;
   }
+  [[nodiscard]] bool takes_chunks_first() const { return peer().version >= protocol_version_of_replays; }
   /// Returns true if the peer is heard, and streams its writes to this node or is about to.
   [[nodiscard]] bool is_streaming_in(SteadyMs now) const {
     return roles.peer_role() != Role::none && now - activity.heard_at() < timing::stream_gap;

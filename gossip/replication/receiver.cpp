@@ -106,7 +106,24 @@ void Receiver::on_tick(Now now) {
   }
 }
 
+void Receiver::on_session_chunk(const Link& link, const ReceivedChunk& chunk) {
+  ++stats_.chunks_in;
+  if (link.takes_chunks_first() && store_.may_fit(chunk.key_bytes, chunk.value_bytes))
+    streams_[link].session.append(chunk);
+}
+
 Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& received) {
+  if (received.records.size() != 1 || !streams_[link].session.completes(received.records.front()))
+    return merge(now, link, received);
+  const IncomingSession session = std::exchange(streams_[link].session, {});
+  ReceivedRecords whole = received;
+  session.fill(whole.records.front());
+  ++stats_.large_values_in;
+  transfers_.on_announced(link, whole.records.front().meta.stamp);
+  return merge(now, link, whole);
+}
+
+Verdict Receiver::merge(Now now, Link& link, const ReceivedRecords& received) {
   streams_[link].receipt_due = true;
   if (received.wants_receipt) send_receipt(now, link);
   if (!received.early) {

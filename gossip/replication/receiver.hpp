@@ -40,6 +40,7 @@ class Receiver : Component {
 
   [[nodiscard]] Verdict on_digest(Now now, Link& link, const Digest& digest);
   [[nodiscard]] Verdict on_records(Now now, Link& link, const ReceivedRecords& received);
+  void on_session_chunk(const Link& link, const ReceivedChunk& chunk);
   void on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat);
   /// Called every round. Reports the number of bytes read to each peer that has sent data and may be using
   /// this node to relay its writes.
@@ -60,10 +61,12 @@ class Receiver : Component {
     std::uint32_t live = 0;                // The stream whose catch-up has ended. Only its heartbeats count.
     std::optional<std::uint32_t> refused;  // The stream whose further messages are skipped.
     Stamp refused_stamp;
+    IncomingSession session;
     bool receipt_due = false;  // Records have arrived since the last receipt.
   };
 
   [[nodiscard]] bool skips(const Link& link, std::uint32_t stream) const;
+  [[nodiscard]] Verdict merge(Now now, Link& link, const ReceivedRecords& received);
   void prefetch(std::span<const crdt::Incoming> records);
   void count(crdt::Applied applied);
   void refuse(Now now, Link& link, std::uint32_t stream, const Stamp& stamp);

@@ -22,6 +22,7 @@ void Sender::end_stream(Link& link) {
   abandon_scan(link);
   link.streams.become_idle();
   streams_[link].held.clear();
+  streams_[link].sessions = {};
   streams_[link].pending.reset();
   pushes_.on_stopped(link);
   proxy_.rewind(link);
@@ -115,8 +116,9 @@ bool Sender::is_window_open(Now now, const Link& link, CatchUpWindow::For use) c
 
 void Sender::pump(Now now, Link& link) {
   if (!link.is_established()) return;
-  if (!streams_[link].held.empty() || streams_[link].pending) release_held(now, link);
+  if (streams_[link].holds_records() || streams_[link].pending) release_held(now, link);
   if (streams_[link].sends_early) pump_early(now, link);
+  if (!streams_[link].sessions.empty()) pump_sessions(now, link);
   if (!pump_proxy(now, link)) return;
   if (link.streams.out() == Link::Out::scanning) pump_scan(now, link);
   if (link.streams.out() == Link::Out::live) pump_live(now, link);
@@ -138,58 +140,6 @@ void Sender::pump_all(Now now) {
   batches_.clear();
 }
 
-/// Returns the highest stamp that the peer would accept now, or nullopt if the peer's clock is not known.
-std::optional<Hlc> Sender::admitted_by(Now now, const Link& link) const {
-  const auto theirs = link.clock.peer().estimate(now.steady);
-  if (!theirs) return std::nullopt;
-  return Hlc::end_of(*theirs + store_.clock().drift_max() - timing::rounding);
-}
-
-void Sender::hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records) {
-  const auto admitted = admitted_by(now, link);
-  if (!admitted) return;
-  const auto is_admitted = [&](const crdt::Outgoing& record) { return record.meta.stamp.hlc <= *admitted; };
-  const auto ahead = std::stable_partition(records.begin(), records.end(), is_admitted);
-  for (auto record = ahead; record != records.end(); ++record) {
-    streams_[link].held.add(std::move(*record));
-    ++stats_.records_held_back;
-  }
-  records.erase(ahead, records.end());
-  await_held(now, link);
-}
-
-void Sender::await_held(Now now, const Link& link) {
-  const auto admitted = admitted_by(now, link);
-  if (!admitted || streams_[link].held.empty() || link.window.is_blocked()) return;
-  timers_.schedule_by(Timer::pump,
-                      now.steady + std::max(streams_[link].held.first().ms() - admitted->ms(), Ms{1}));
-}
-
-/// Sends the held-back records that the peer's clock now accepts, then the heartbeat that waited for them.
-void Sender::release_held(Now now, Link& link) {
-  OutboundStream& stream = streams_[link];
-  const auto admitted = admitted_by(now, link);
-  std::vector<crdt::Outgoing> records;
-  while (admitted && outbox_.can_send(link, Priority::data)) {
-    stream.held.take(*admitted, limits::records_frame_bytes_target, records);
-    if (records.empty()) break;
-    const bool resyncing = link.streams.out() == Link::Out::scanning
-                               ? !scans_[link].resync_up_to.is_zero()
-                               : stream.pending && stream.pending->heartbeat.resync;
-    send_records(now, link, records, {.resync = resyncing, .late = true});
-  }
-  await_held(now, link);
-  if (!stream.pending || !stream.held.none_before(stream.pending->turn)) return;
-  if (!outbox_.can_send(link, Priority::control)) return;
-  Heartbeat heartbeat = std::move(std::exchange(stream.pending, std::nullopt)->heartbeat);
-  if (heartbeat.complete) {
-    pushes_.on_end_sent(now, link);
-    send_heartbeat(now, link, std::move(heartbeat));
-  } else {
-    send_round_heartbeat(now, link, std::move(heartbeat.watermarks));
-  }
-}
-
 /// Encodes a message that consists of `header` and `records`. Borrows the records, to avoid copying them.
 Frame Sender::encode_records(const Link& link, std::vector<crdt::Outgoing>& records, Records header) {
   header.records = std::move(records);
@@ -199,12 +149,15 @@ Frame Sender::encode_records(const Link& link, std::vector<crdt::Outgoing>& reco
   return frame;
 }
 
-/// Sends `records`, but holds back those whose stamps are too far ahead of the peer's clock.
+/// Sends `records`, but holds back those that must wait (see sender_held.cpp).
 void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header) {
   hold_back(now, link, records);
-  if (records.empty()) return;
+  if (!records.empty()) send_released(now, link, records, std::move(header));
+}
+
+void Sender::send_released(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header) {
   // A resume token promises that all earlier records were sent, so none goes out while records are held back.
-  if (!streams_[link].held.empty() || header.resume_token == scans_[link].sent_token)
+  if (streams_[link].holds_records() || header.resume_token == scans_[link].sent_token)
     header.resume_token.clear();
   if (!header.resume_token.empty()) scans_[link].sent_token = header.resume_token;
   if (link.streams.out() == Link::Out::scanning && scans_[link].kind == CatchUpKind::push)
@@ -269,7 +222,7 @@ bool Sender::drain_pass(Now now, Link& link) {
   const bool is_unshared = link.relays_neighbour() || stream.sends_early;
   std::size_t next = 0;
   for (unsigned batches = 0;; ++batches) {
-    if (!outbox_.can_send(link, Priority::data) || !stream.held.has_space()) return false;
+    if (!outbox_.can_send(link, Priority::data) || !stream.may_hold_more()) return false;
     if (stream.cursor.next == stream.cursor.end) return true;
     if ((link.is_paced() && !is_window_open(now, link)) || (stream.sends_early && is_turn_over(batches)))
       return false;
@@ -282,6 +235,7 @@ bool Sender::drain_pass(Now now, Link& link) {
         batch = &batches_.emplace_back(*std::move(own));
     }
     if (batch->drained == crdt::Drained::lost) {
+      if (stream.pending && !stream.sessions.empty()) return false;  // A stop would discard that heartbeat.
       ++stats_.streams_lost;
       if (!begin_refill(link)) stop_stream(now, link);
       return false;
@@ -323,7 +277,9 @@ Batch Sender::drain_batch(Now now, Link& link, const crdt::RingCursor& from, con
 
 void Sender::send_batch(Now now, Link& link, Batch& batch) {
   if (batch.records.empty()) return;
-  if (const auto admitted = admitted_by(now, link); admitted && batch.newest > *admitted) {
+  const auto admitted = admitted_by(now, link);
+  if ((admitted && batch.newest > *admitted) ||
+      std::ranges::any_of(batch.records, goes_in_chunks_first(link))) {
     std::vector<crdt::Outgoing> records = batch.records;
     return send_records(now, link, records, {});
   }

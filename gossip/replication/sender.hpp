@@ -134,11 +134,19 @@ class Sender : Component {
   void send_batch(Now now, Link& link, Batch& batch);
   [[nodiscard]] Frame encode_records(const Link& link, std::vector<crdt::Outgoing>& records, Records header);
   void send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header);
+  void send_released(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header);
   void send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records,
                   CatchUpWindow::For use = CatchUpWindow::For::stream, bool wants_receipt = false);
   [[nodiscard]] std::optional<Hlc> admitted_by(Now now, const Link& link) const;
   void hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records);
   void release_held(Now now, Link& link);
+  void pump_sessions(Now now, Link& link);
+  /// Returns a predicate for the records whose values precede them on this link.
+  [[nodiscard]] auto goes_in_chunks_first(const Link& link) const {
+    return [this, is_understood = link.takes_chunks_first()](const crdt::Outgoing& record) {
+      return is_understood && OutgoingSessions::is_large_session(record, store_.options().key_rules);
+    };
+  }
 
   void restart_early(Link& link, const std::vector<std::uint64_t>& next);
   void skip_changes(Link& link);

@@ -32,7 +32,7 @@ bool Sender::pump_proxy(Now now, Link& link) {
 
 void Sender::tend_proxy(Now now, Link& link) {
   if (!may_act_as_proxy(link)) return;
-  if (streams_[link].held.empty()) proxy_.checkpoint(now, link);
+  if (!streams_[link].holds_records()) proxy_.checkpoint(now, link);
   if (proxy_.needs_report(now, link, streams_[link].sends_early)) request_report(now, link);
 }
 

@@ -138,7 +138,7 @@ bool Sender::drain_early(Now now, Link& link) {
       return false;
     }
     if (link.is_paced() &&
-        (!is_window_open(now, link, early) || !out.held.has_space() || is_turn_over(batches)))
+        (!is_window_open(now, link, early) || !out.may_hold_more() || is_turn_over(batches)))
       return false;
     Batch batch = drain_early_batch(now, link);
     out.early.cursor = batch.to;
@@ -149,6 +149,7 @@ bool Sender::drain_early(Now now, Link& link) {
       std::erase_if(batch.records,
                     [&](const crdt::Outgoing& each) { return each.meta.stamp.hlc > *admitted; });
     }
+    std::erase_if(batch.records, goes_in_chunks_first(link));  // Only a stream can carry them.
     if (batch.records.empty()) continue;
     send_frame(now, link, encode_records(link, batch.records, {.early = !has_lanes(link)}), batch.records,
                early);

@@ -55,7 +55,8 @@ void Sender::acknowledge(Now now, Link& link) {
 
 /// Sends a heartbeat as soon as all records that were held back before it have been sent.
 void Sender::heartbeat_in_turn(Now now, Link& link, Heartbeat heartbeat) {
-  streams_[link].pending = OutboundStream::Pending{std::move(heartbeat), streams_[link].held.turn()};
+  streams_[link].pending = OutboundStream::Pending{std::move(heartbeat), streams_[link].held.turn(),
+                                                   streams_[link].sessions.turn()};
   release_held(now, link);
 }
 

@@ -131,7 +131,7 @@ bool Sender::may_scan(Now now, Link& link) {
   // A scan may visit millions of slots without sending anything, so a timer continues it.
   if (scan_looks_ >= limits::slots_per_turn_max) timers_.now(Timer::pump);
   return scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&
-         streams_[link].held.has_space() && is_window_open(now, link);
+         streams_[link].may_hold_more() && is_window_open(now, link);
 }
 
 /// Sends the next frame of the backlog's early changes.

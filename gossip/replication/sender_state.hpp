@@ -9,6 +9,7 @@
 #include "gossip/link/links.hpp"
 #include "gossip/replication/catch_up_window.hpp"
 #include "gossip/replication/held_back.hpp"
+#include "gossip/replication/large_sessions.hpp"
 
 namespace geolru::gossip {
 
@@ -17,6 +18,7 @@ struct OutboundStream {
   struct Pending {
     Heartbeat heartbeat;
     HeldBack::Turn turn = 0;
+    OutgoingSessions::Turn sessions_turn = 0;
   };
   /// The size of a backlog, which is sampled every 2 s.
   struct Trend {
@@ -30,6 +32,7 @@ struct OutboundStream {
   crdt::RingCursor cursor;     ///< Position of the next change to send in the store's change rings.
   std::optional<Stamps> pass_watermarks;  ///< Watermarks to send when the pass over the rings ends.
   HeldBack held;                          ///< Records that the peer's clock would not accept yet.
+  OutgoingSessions sessions;
   std::optional<Pending> pending;
   std::optional<SteadyMs> resume_at;  ///< When a stream that the peer has refused is tried again.
   unsigned refusals = 0;              ///< Number of refusals since the peer last acknowledged anything.
@@ -49,6 +52,10 @@ struct OutboundStream {
   static constexpr std::int64_t allowance_initial = 16 * 1024;
   /// The bytes of small values that may still travel early while the peer postpones the stream.
   std::int64_t allowance = allowance_initial;
+
+  /// Returns true if records have been read from the store, but not sent.
+  [[nodiscard]] bool holds_records() const { return !held.empty() || !sessions.empty(); }
+  [[nodiscard]] bool may_hold_more() const { return held.has_space() && sessions.has_space(); }
 };
 
 struct WatermarkState {

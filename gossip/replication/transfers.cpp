@@ -15,8 +15,7 @@ constexpr std::size_t backlog_bytes_max = 2 * limits::chunk_bytes_max;
 void Transfers::await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited) {
   const crdt::KeyHash hash = record.meta.hash;
   const crdt::Version version = record.meta.version();
-  if (version.origin == link.peer().origin)
-    queues_[link].last_announced = std::max(queues_[link].last_announced, record.meta.stamp.hlc);
+  on_announced(link, record.meta.stamp);
   const bool is_awaited = awaited.is_missed ? is_wanted(now, hash, version, awaited.is_pinned)
                                             : store_.awaits(hash, version, now.wall);
   if (!is_awaited || !store_.may_fit(0, record.large_bytes)) return;

@@ -50,6 +50,10 @@ class Transfers : Component {
   /// Returns the stamp of the peer's oldest own write whose value this node still expects, or zero. A value
   /// that was overwritten, or that the peer no longer has, is not expected.
   [[nodiscard]] Hlc oldest_awaited(const Link& writer) const;
+  void on_announced(const Link& link, const Stamp& large) {
+    if (large.origin == link.peer().origin)
+      queues_[link].last_announced = std::max(queues_[link].last_announced, large.hlc);
+  }
   /// Returns the stamp of the peer's latest own write with a large value that it has announced, or zero.
   [[nodiscard]] Hlc last_announced(const Link& writer) const { return queues_[writer].last_announced; }
 

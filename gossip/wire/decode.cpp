@@ -262,7 +262,8 @@ ReceivedChunk decode_one(schema::Chunk::Reader from) {
                    .content_hash = from.getContentHash(),
                    .key_bytes = from.getKeySize(),
                    .value_bytes = from.getValueSize(),
-                   .bytes = chars(from.getBytes())};
+                   .bytes = chars(from.getBytes()),
+                   .precedes_record = from.getPrecedesRecord()};
   if (to.bytes.empty()) return to;
   const std::size_t content = std::size_t{to.key_bytes} + to.value_bytes;
   require(to.key_bytes <= limits::key_bytes_max && is_large(to.value_bytes), "a size out of bounds");
@@ -273,8 +274,8 @@ ReceivedChunk decode_one(schema::Chunk::Reader from) {
     to.bytes = to.bytes.substr(0, rest);
     require(crdt::are_valid_attributes(to.attributes, to.value_bytes), "invalid attributes");
   }
-  require(to.bytes.size() == std::min(content - to.offset, limits::chunk_bytes_max),
-          "a piece of another size");
+  const std::size_t size = std::min(content - to.offset, limits::chunk_bytes_max);
+  require(to.precedes_record ? to.bytes.size() <= size : to.bytes.size() == size, "a piece of another size");
   return to;
 }
 

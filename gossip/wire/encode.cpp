@@ -398,12 +398,13 @@ Frame encode_one(const ChunkRequest& request) {
 
 Frame encode_one(const Chunk& chunk) {
   std::string_view bytes;
-  if (chunk.block) bytes = chunk.block->content().substr(chunk.offset, limits::chunk_bytes_max);
+  if (chunk.block) bytes = chunk.block->content().substr(chunk.offset, chunk.bytes_max);
   const bool is_last = chunk.block && chunk.offset + bytes.size() == chunk.block->content().size();
   const std::string_view attributes = is_last ? chunk.block->attributes().bytes() : std::string_view{};
   return build(&Root::initChunk, words(bytes.size() + attributes.size()), [&](auto to) {
     fill_wanted(chunk.wanted, to);
     to.setOffset(chunk.offset);
+    to.setPrecedesRecord(chunk.precedes_record);
     if (!chunk.block) return;
     to.setValueSize(static_cast<std::uint32_t>(chunk.block->value().size()));
     to.setKeySize(static_cast<std::uint16_t>(chunk.block->key().size()));

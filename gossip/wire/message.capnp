@@ -290,6 +290,10 @@ struct Chunk {
   bytes @7 :Data;
   # Empty if the sender no longer holds the version. Both sizes are then 0. Since protocol 6, the value's
   # attributes, if any, follow the bytes of its last chunk.
+
+  precedesRecord @8 :Bool;
+  # Protocol 10. The chunks of a session come unasked and in order, and then its record in a message of its own.
+  # Such a chunk may be shorter than 64 KiB.
 }
 
 struct AuditRange {

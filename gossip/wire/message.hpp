@@ -316,6 +316,8 @@ struct Chunk {
   std::uint32_t offset = 0;
   std::uint64_t content_hash = 0;  ///< Hash of key and value, or 0 if it was not requested.
   crdt::BlockRef block;  ///< The entry to cut the chunk from. Null if the sender no longer has the version.
+  bool precedes_record = false;  ///< Nobody has requested the chunk, and its record follows in the stream.
+  std::size_t bytes_max = limits::chunk_bytes_max;  ///< May be lower only with `precedes_record`.
 };
 
 struct ReceivedChunk {
@@ -326,6 +328,7 @@ struct ReceivedChunk {
   std::uint32_t value_bytes = 0;
   std::string_view bytes;            ///< Empty if the sender no longer holds the version.
   std::string_view attributes = {};  ///< The value's attributes. Only the last chunk has them.
+  bool precedes_record = false;
 };
 
 /// Answers a Fetch with the values that the sender has, and lists the other keys as `missing`.
