@@ -28,6 +28,7 @@ class SlowLinkCheck final : Watcher {
     }
     await_whole_regions(world_);
     for (unsigned i = 0; i < sessions; ++i) save(i);
+    if (shape.has_large_session) write(0, large_session, large_bytes);
     world_.pass(8s);
   }
 
@@ -48,6 +49,8 @@ class SlowLinkCheck final : Watcher {
   static constexpr Us step = 100ms;
   static constexpr Ms ttl{3'600'000}, lag_max{3'000};
   static constexpr unsigned sessions = 20, articles = 50;
+  static constexpr const char* large_session = "session of a large cart";
+  static constexpr std::size_t large_bytes = 270'000, steps_per_large_save = 120;
   /// The bytes of a page's record beside its value.
   static constexpr std::size_t record_bytes = 30;
   /// The bandwidth that the sessions, the articles and the heartbeats take.
@@ -96,6 +99,10 @@ class SlowLinkCheck final : Watcher {
     const std::size_t cost = shape_.page_bytes + record_bytes;
     for (const Us end = world_.now() + time; world_.now() < end;) {
       budget_ += (shape_.bytes_per_s * shape_.load_percent / 100 - other_bytes_per_s) / (1s / step);
+      if (shape_.has_large_session) {
+        budget_ -= large_bytes / steps_per_large_save;
+        if (++steps_ % steps_per_large_save == 0) write(member_of(0), large_session, large_bytes);
+      }
       for (; budget_ >= cost; budget_ -= cost) {
         write_page(member_of(0));
         if (shape_.is_mutual) write_page(member_of(1));
@@ -104,6 +111,7 @@ class SlowLinkCheck final : Watcher {
       change_article();
       world_.pass(step);
       for (const NodeId node : readers_) check_reader(node);
+      check_large_session();
       check_erases();
     }
   }
@@ -119,6 +127,7 @@ class SlowLinkCheck final : Watcher {
   void delivering(NodeId to, NodeId from, const gossip::Received* message, const Frame&) override {
     if (message == nullptr || world_.region(from) != 0 || world_.region(to) != 1) return;
     for (const crdt::Incoming& record : records_of(*message)) crossed_ += record.value.size();
+    if (const auto* chunk = std::get_if<gossip::ReceivedChunk>(message)) crossed_ += chunk->bytes.size();
   }
 
   // -- Faults ----------------------------------------------------------------------------------------
@@ -279,6 +288,16 @@ class SlowLinkCheck final : Watcher {
     }
   }
 
+  /// A member that catches up with a neighbour pulls a large value, so one holder in the region suffices.
+  void check_large_session() {
+    const auto holds = [&](NodeId node) {
+      return static_cast<bool>(world_.look_up_entry(node, large_session));
+    };
+    if (shape_.has_large_session && has_sessions_ && std::ranges::none_of(readers_, holds) &&
+        !(thin_ && holds(*thin_)))
+      callers_.fail("Sessions", 1, "the large session is missing");
+  }
+
   void check_values() {
     for (const NodeId node : readers_) {
       world_.store(node).for_each([&](const crdt::Outgoing& held) {
@@ -299,7 +318,7 @@ class SlowLinkCheck final : Watcher {
   std::deque<Write> erases_;                                  // The erases that are being timed.
   std::optional<NodeId> thin_;
   bool must_erases_overtake_ = true, has_sessions_ = true;
-  std::size_t budget_ = 0, written_ = 0, crossed_ = 0;
+  std::size_t steps_ = 0, budget_ = 0, written_ = 0, crossed_ = 0;
   std::uint64_t timed_ = 0;
 };
 
@@ -322,6 +341,9 @@ SlowLink SlowLink::draw(std::uint64_t seed) {
   shape.are_rings_short = random.chance(400);
   shape.are_pages_rows = random.chance(300);
   shape.restarts_late = shape.fault == Fault::deploy && random.chance(400);
+  // On a detour, the two hops of one large value would themselves take most of the allowed lag.
+  shape.has_large_session =
+      shape.bytes_per_s == 400'000 && shape.fault != Fault::detour && random.chance(400);
   return shape;
 }
 

@@ -40,6 +40,7 @@ struct SlowLink {
   bool are_rings_short = false;  ///< The change rings hold only a few seconds of writes.
   bool restarts_late = false;   ///< In a `deploy`, the writer restarts during the backlog instead of the cut.
   bool are_pages_rows = false;  ///< The pages are under `database_keys`.
+  bool has_large_session = false;  ///< A session that travels in chunks is saved every 12 s.
 
   [[nodiscard]] static SlowLink draw(std::uint64_t seed);
 };
