@@ -117,7 +117,8 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   // After a cut, a writer tries several relays at once and keeps one. The others' first windows are wasted, so a
   // backlog begins with a small window. A writer that started during the cut has no watermark to show its lag.
   const bool lacks_all = is_replay && stream.covered.is_zero() && !store_.newest(store_.self()).is_zero();
-  if (lag > timing::stream_gap || lacks_all) stream.window.start_slowly(now.steady);
+  if (lag > timing::stream_gap || lacks_all || (is_replay && has_backlog_for(now, link)))
+    stream.window.start_slowly(now.steady);
   // A second scan would not pay for a short push, nor for a peer that has nothing to invalidate.
   const bool is_short = catch_up.kind == CatchUpKind::push && lag < timing::relink_wait;
   if (is_short || (!is_replay && stream.covered.is_zero() && lag == Ms{0})) return;
