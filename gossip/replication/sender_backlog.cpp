@@ -99,7 +99,6 @@ bool Sender::begin_refill(Link& link) {
 
 /// Called every round. Notes whether a late stream is losing ground, and restarts one that has been overtaken.
 void Sender::watch_backlog(Now now, Link& link) {
-  constexpr unsigned losing_after_samples = 2;
   constexpr Ms sample_interval{2'000};
   constexpr Ms repeated_max{10'000};
   OutboundStream& stream = streams_[link];
@@ -110,12 +109,12 @@ void Sender::watch_backlog(Now now, Link& link) {
   } else if (now.steady - stream.trend.at >= sample_interval) {
     // The cursor stands still during a refill, so the writes are counted instead.
     const auto unsent = static_cast<std::int64_t>(pumped_changes_ - stats_.records_in - stream.records);
-    const bool has_grown = stream.trend.at != SteadyMs{} && unsent >= stream.trend.unsent;
-    stream.trend = {now.steady, unsent, has_grown ? stream.trend.growths + 1 : 0};
+    const OutboundStream::Trend& last = stream.trend;
+    stream.trend = {now.steady, unsent, last.unsent,
+                    last.unsent_before && unsent >= *last.unsent_before && unsent >= last.unsent};
   }
   // Another relay would be sent everything since the last watermark again.
-  link.streams.set_losing(stream.trend.growths >= losing_after_samples &&
-                          now.steady - heartbeats_[link].sent_at < repeated_max);
+  link.streams.set_losing(stream.trend.is_growing && now.steady - heartbeats_[link].sent_at < repeated_max);
   if (!is_late || stream.is_resumed || (!is_live && scans_[link].is_of_all())) return;
   // If most of this pass has reached the peer by another path, a replay from its new watermark is shorter.
   const Hlc goal = crdt::find_stamp(

@@ -23,8 +23,9 @@ struct OutboundStream {
   /// The size of a backlog, which is sampled every 2 s.
   struct Trend {
     SteadyMs at{};
-    std::int64_t unsent = 0;  ///< This node's writes minus the records sent. Only its changes have a meaning.
-    unsigned growths = 0;     ///< Number of consecutive samples that were no smaller than the one before.
+    /// This node's writes minus the records sent, in the last two samples. Only the differences have a meaning.
+    std::optional<std::int64_t> unsent, unsent_before;
+    bool is_growing = false;  ///< The last sample was no smaller than either of the two before it.
   };
 
   std::uint32_t id = 0;        ///< Stream number. It rises with every catch-up and every stop.
