@@ -20,6 +20,10 @@ class CatchUpWindow {
   enum class For : std::uint8_t { stream, early };
 
   [[nodiscard]] bool is_open(Now now, For use = For::stream) const;
+  /// Returns true if a chunk of a large session may go. Such chunks are early changes, but leave room for erases.
+  [[nodiscard]] bool is_open_for_chunk(Now now) const {
+    return is_open(now, For::early) && early_in_flight_ < size_ / 2 && (awaited_.empty() || !must_drain(now));
+  }
   /// Returns the next frame's size, which is smaller on a slow link because erases wait behind a frame.
   [[nodiscard]] std::size_t frame_bytes() const;
   /// Called before a transfer that probably shares a congested line. A window that was just in use fits that line.

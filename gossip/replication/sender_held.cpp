@@ -74,7 +74,8 @@ void Sender::pump_sessions(Now now, Link& link) {
   using enum CatchUpWindow::For;
   OutgoingSessions& sessions = streams_[link].sessions;
   while (!sessions.empty() && outbox_.can_send(link, Priority::data) &&
-         (link.is_near() || is_window_open(now, link, early))) {
+         (link.is_near() ||
+          (is_window_open(now, link, early) && streams_[link].window.is_open_for_chunk(now)))) {
     const std::size_t bytes = link.is_paced() ? streams_[link].window.frame_bytes() : limits::chunk_bytes_max;
     if (const std::optional<Chunk> chunk = sessions.next_chunk(now, replica_, bytes)) {
       ++stats_.chunks_out;
