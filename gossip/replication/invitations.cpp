@@ -47,6 +47,7 @@ void Invitations::on_round(Now now) {
 void Invitations::on_catch_up_ended(Now now, const Link& link) {
   if (link.is_near()) return;
   last_source_ = link.peer().origin;
+  last_ended_at_ = now.steady;
   if (has_detour_ && pushing_link() == nullptr) take_detours(now);
 }
 
@@ -90,9 +91,10 @@ bool Invitations::needs_detour(Now now) const {
 /// Returns true if pushes have advanced the writer's watermark lately.
 bool Invitations::has_detour(Now now, Origin writer) const {
   // At a heal, the heartbeats that have waited in sockets advance watermarks too.
-  const bool is_healing = cluster_.inflow.awaits_backlog(now) &&
-                          now.steady - cluster_.inflow.backlog_since() < timing::relink_wait;
-  if (is_healing && !has_detour_) return false;
+  const bool is_healing =
+      cluster_.inflow.awaits_backlog(now) && last_ended_at_ < cluster_.inflow.backlog_since();
+  if (is_healing && !has_detour_ && now.steady - cluster_.inflow.backlog_since() < timing::relink_wait)
+    return false;
   const Ms absent_for = cluster_.inflow.absent_for(now, writer);
   return absent_for >= timing::stream_gap &&
          cluster_.watermarks.stalled_for(writer, now.steady) < std::min(absent_for, timing::relink_wait);
