@@ -25,7 +25,7 @@ TEST_CASE("slow link: a backlog that consists of early changes crosses once", "[
   CHECK_NOTHROW(check_slow_link(shape, nullptr));
 }
 
-TEST_CASE("slow link: a region takes one scan where replays do not suffice", "[sim]") {
+TEST_CASE("slow link: a cut drains after a restart, and an empty region fills", "[sim]") {
   CHECK_NOTHROW(check_slow_link({.fault = GENERATE(deploy, outage), .lasts = 30s}, nullptr));
 }
 
@@ -44,6 +44,32 @@ TEST_CASE("slow link: a detour through a third region settles", "[sim]") {
   CHECK(check_slow_link({.fault = detour, .regions = 3, .load_percent = 70}, nullptr).checked > 10);
 }
 
+TEST_CASE("slow link: a detour settles beside the sweep of rows", "[sim]") {
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(6000577U, 6009841U)), nullptr));
+}
+
+TEST_CASE("slow link: a restart at a high load repeats no other writer's backlog", "[sim]") {
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(6000038U, 5002391U, 1739U)), nullptr));
+}
+
+TEST_CASE("slow link: a large session never goes missing", "[sim]") {
+  const SlowLink shape{.fault = GENERATE(cut, detour),
+                       .regions = 3,
+                       .bytes_per_s = 1'000'000,
+                       .load_percent = 30,
+                       .page_bytes = 5'000,
+                       .has_large_session = true};
+  CHECK_NOTHROW(check_slow_link(shape, nullptr));
+}
+
+TEST_CASE("slow link: a replay ends although the rings overflow behind a large session", "[sim]") {
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(430), nullptr));
+}
+
+TEST_CASE("slow link: erases overtake the first window for a new relay, and a large session", "[sim]") {
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(322U, 711U)), nullptr));
+}
+
 TEST_CASE("slow link: backlogs in both directions do not starve each other", "[sim]") {
   CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(904356516U, 12000249U)), nullptr));
 }
@@ -53,7 +79,7 @@ TEST_CASE("slow link: a burst of small values crosses once, although it overruns
 }
 
 TEST_CASE("slow link: a cut that the links outlive costs little for the second relay", "[sim]") {
-  CHECK_NOTHROW(check_slow_link(SlowLink::draw(993599976), nullptr));
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(993599976U, 6000165U)), nullptr));
 }
 
 TEST_CASE("slow link: a relay that reads slowly is replaced after the rings have overflowed too", "[sim]") {

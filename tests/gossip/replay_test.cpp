@@ -56,6 +56,29 @@ struct FarReader {
     return count;
   }
 
+  [[nodiscard]] std::vector<Heartbeat> heartbeats() const {
+    std::vector<Heartbeat> all;
+    for (const Frame& frame : peer->heard) {
+      const Received message = decoded(frame);
+      if (const auto* heartbeat = std::get_if<Heartbeat>(&message)) all.push_back(*heartbeat);
+    }
+    return all;
+  }
+  [[nodiscard]] Hlc promised(Origin origin) const {
+    Hlc highest;
+    for (const Heartbeat& each : heartbeats())
+      highest = std::max(highest, geolru::crdt::find_stamp(each.watermarks, origin));
+    return highest;
+  }
+  /// Confirms everything that was sent, for two seconds.
+  void echo() {
+    for (int i = 0; i < 20; ++i) {
+      wires.run(100ms);
+      wires.say(*peer, Receipt{writer.stats().bytes_out});
+      wires.say(*peer, Heartbeat{.wall = wires.wall(writer), .pong = heartbeats().back().ping});
+    }
+  }
+
   static constexpr int pages = 100;
   const std::string bulk = std::string(5'000, 'x');
   Wires wires;
@@ -63,7 +86,90 @@ struct FarReader {
   Wires::Stranger* peer = nullptr;
 };
 
+/// The writer has two neighbours, one of which has written the pages and crashed.
+struct Proxy : FarReader {
+  Proxy() {
+    wires.run(10ms);
+    auto& crashed = wires.add(joining({&writer}, with_rings(4'096)));
+    auto& running = wires.add(joining({&writer}, with_rings(4'096)));
+    wires.run(2s);
+    ended = crashed.store->self();
+    neighbour = running.store->self();
+    for (int i = 0; i < pages; ++i) wires.set(crashed, "page" + std::to_string(i), bulk);
+    wires.set(crashed, "replaced", bulk);
+    wires.erase(crashed, "erased");
+    wires.run(1s);
+    wires.set(running, "replaced", bulk);
+    wires.cut(crashed, writer);
+    wires.cut(crashed, running);
+    wires.run(5s);
+  }
+  Origin ended{}, neighbour{};
+};
+
 }  // namespace
+
+TEST_CASE("proxy: it sends only an ended writer's records, and the watermark after their successors",
+          "[stream]") {
+  Proxy far;
+  far.link();
+  CHECK(far.sent("erased") == "e");
+  CHECK(far.pages_sent() < FarReader::pages);
+  far.read_all();
+  far.echo();
+  CHECK(far.pages_sent() == FarReader::pages);
+  CHECK(far.sent("erased") + far.sent("replaced") == "e");
+  CHECK(far.promised(far.ended).is_zero());
+  far.wires.say(*far.peer, Digest{.watermarks = {{far.neighbour, Hlc::at(far.wires.wall(far.writer))}}});
+  far.echo();
+  CHECK(!far.promised(far.ended).is_zero());
+}
+
+TEST_CASE("proxy: a new stream repeats only the records that the peer has not confirmed", "[stream]") {
+  const bool confirms = GENERATE(false, true);
+  Proxy far;
+  far.link();
+  far.read_all();
+  for (int i = 0; confirms && i < 2; ++i) far.echo();
+  far.peer->heard.clear();
+  far.wires.say(*far.peer, Digest{.request = Request::catch_up, .replays = true});
+  far.read_all();
+  CHECK(far.pages_sent() == (confirms ? 0 : FarReader::pages));
+}
+
+TEST_CASE("lanes: the record and the watermark of a large session follow its chunks, and erases pass",
+          "[stream]") {
+  FarReader far;
+  far.link();
+  far.wires.run(10ms);
+  const Hlc before = Hlc::at(far.wires.wall(far.writer));
+  far.wires.set(far.writer, "session", std::string(600'000, 'x'));
+  far.wires.run(10ms);
+  far.wires.erase(far.writer, "erased");
+  far.wires.run(500ms);
+  CHECK(far.sent("session") + far.sent("erased") == "e");
+  CHECK(far.promised(far.writer.store->self()) < before);
+  far.read_all();
+  CHECK(far.sent("session") == "s");
+  CHECK(far.promised(far.writer.store->self()) > before);
+}
+
+TEST_CASE("detour: a push that continues a refused one raises no watermark", "[stream]") {
+  const bool is_refused = GENERATE(false, true);
+  FarReader far;
+  far.greet();
+  const Origin third{5};
+  const Hlc now = Hlc::at(far.wires.wall(far.writer));
+  const Hlc stamp = Hlc::at(now.ms() + (is_refused ? 5s : 0s));
+  far.wires.say(*far.peer, Digest{.begins = 1});
+  far.wires.say(
+      *far.peer,
+      Records{.stream = 1,
+              .records = {{.meta = {far.writer.store->hash("key"), {stamp, third}, stamp, 1'000, true}}}});
+  far.wires.say(*far.peer, Digest{.watermarks = {{third, now}}, .begins = 2, .continues = true});
+  far.wires.say(*far.peer, Heartbeat{.stream = 2, .complete = true});
+  CHECK(geolru::crdt::find_stamp(far.writer.engine->watermarks(), third).is_zero() == is_refused);
+}
 
 TEST_CASE("lanes: erases, sessions and small values overtake a late stream, and travel once", "[stream]") {
   FarReader far{GENERATE(64U, 4'096U)};
