@@ -29,6 +29,8 @@ class Inflow : Component {
   [[nodiscard]] bool is_any_late_but(Origin one) const {
     return late_.size() > (late_.contains(one) ? 1 : 0);
   }
+  /// Returns true if any record has arrived within the last 10 s.
+  [[nodiscard]] bool is_busy(Now now) const { return now.steady < busy_until_; }
   [[nodiscard]] SteadyMs backlog_since() const { return backlog_since_; }
   /// Returns the time since the member's stream last reached this node, or since the member became known.
   [[nodiscard]] Ms absent_for(Now now, Origin member) const {
@@ -50,7 +52,7 @@ class Inflow : Component {
   std::map<Origin, Writer> writers_;
   std::set<Origin> late_;
   std::uint64_t records_in_ = 0;
-  SteadyMs backlog_since_{}, backlog_until_{};
+  SteadyMs backlog_since_{}, backlog_until_{}, busy_until_{};
 };
 
 }  // namespace geolru::gossip

@@ -76,7 +76,8 @@ bool Auditor::may_compare(Now now, const crdt::AuditRange& range) {
 
 /// The lists of versions are not paced, so they would hold up a backlog or a detour on its line.
 bool Auditor::has_room_for_audit(Now now, const Link& link) const {
-  return link.is_near() || !(inflow_.awaits_backlog(now) || invitations_.needs_detour(now));
+  return link.is_near() ||
+         !(inflow_.awaits_backlog(now) || (inflow_.is_busy(now) && invitations_.needs_detour(now)));
 }
 
 void Auditor::audit(Now now) {
