@@ -129,7 +129,15 @@ void Backlog::exchange_absent_regions() {
   }
 }
 
+void Backlog::on_link_lost(Now now, const Link& link) {
+  if (!link.is_near() && digests_.has_heard(link) && relinking_.size() < limits::catch_ups_kept_max)
+    relinking_[link.peer().origin] = {now.steady, link.progress.watermarks().sorted()};
+}
+
 void Backlog::forget_ended(Now now) {
+  std::erase_if(relinking_, [&](const auto& row) {
+    return now.steady - row.second.first >= timing::relink_wait || links_.with(row.first) != nullptr;
+  });
   std::set<std::string_view> taken;
   if (const Member* own = membership_.find(store_.self())) taken.insert(own->address);
   std::size_t linked = 1;
@@ -190,6 +198,10 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
     // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
     if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
+    for (const auto& [peer, lost] : relinking_) {
+      if (const Hlc theirs = crdt::find_stamp(lost.second, origin); !theirs.is_zero())
+        stamp = std::min(stamp, theirs);
+    }
     for (std::size_t i = 0; i < links.size(); ++i) {
       const Link* const link = links[i].second;
       // This node may forget a stub once no peer can still hold the value that the stub replaced. A peer

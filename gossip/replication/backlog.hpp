@@ -2,7 +2,8 @@
 // short. Not thread-safe: the engine serialises all calls.
 //
 // Forgetting a stub before a peer has it makes that peer drop its older values. So the store waits for:
-//   - every linked peer, according to the watermarks that the peer has reported;
+//   - every linked peer, according to the watermarks that the peer has reported. A lost link to another region
+//     counts for 10 s more, since its peer may be behind the rest of that region;
 //   - every neighbour without a link, until it leaves or a newer process has its address. Once its membership
 //     record has expired, it counts only while this node is not linked with most of the region. So a crash
 //     does not tie up the reserve for long, and a returning minority does not empty the majority;
@@ -30,6 +31,8 @@ class Backlog : Component {
 
   /// Tells the store which writes all peers have, so that it drops those stubs first. Called every round.
   void update_acknowledged(Now now);
+  /// Called when an established link breaks.
+  void on_link_lost(Now now, const Link& link);
   /// Returns true if the store keeps stubs for a peer that has no link.
   [[nodiscard]] bool is_peer_absent() const { return acknowledged_by_absent().has_value(); }
   /// Tells the store which changes all links have sent. Called every round, and when links or roles change.
@@ -74,6 +77,8 @@ class Backlog : Component {
   bool is_linked_ = false;
   bool awaits_diallers_ = false;
   std::optional<Search> search_;
+  // When the link to each peer broke, and the watermarks that it had reported.
+  std::map<Origin, std::pair<SteadyMs, Stamps>> relinking_;
   std::map<Origin, Awaited> neighbours_;
   std::map<std::string, Awaited> regions_;
   std::shared_ptr<const Stamps> acknowledged_;  // The argument of the last Store::keep_unacknowledged().

@@ -44,6 +44,7 @@ void Sessions::on_disconnected(Now now, Link& link, const std::string& reason) {
   if (link.is_established()) {
     outbox_.log(now, Severity::info, Topic::lost, link, "lost ", name_of(link), ": ", reason);
     ++stats_.links_lost;
+    replication_.backlog.on_link_lost(now, link);
   } else {
     log_no_connection(now, link, reason);
   }
