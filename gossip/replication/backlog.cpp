@@ -95,6 +95,9 @@ void Backlog::note_members() {
     awaited.is_member = true;
   }
   std::erase_if(regions_, [&](const auto& row) { return !row.second.is_member && left.contains(row.first); });
+  has_indirect_region_ = !is_dialable && std::ranges::any_of(membership_.all(), [&](const auto& row) {
+    return !row.second.left && row.second.region != options_.region && !regions_.contains(row.second.region);
+  });
 }
 
 void Backlog::note_links() {
@@ -198,6 +201,8 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
     // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
     if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
+    // The listener that has acknowledged a write may crash before its detour has passed the write on.
+    if (has_indirect_region_) stamp = std::min(stamp, Hlc::at(now.wall - acknowledgement_margin));
     for (const auto& [peer, lost] : relinking_) {
       if (const Hlc theirs = crdt::find_stamp(lost.second, origin); !theirs.is_zero())
         stamp = std::min(stamp, theirs);

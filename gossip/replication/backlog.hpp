@@ -76,6 +76,7 @@ class Backlog : Component {
   bool has_linked_;  // True from the start if there are no seeds.
   bool is_linked_ = false;
   bool awaits_diallers_ = false;
+  bool has_indirect_region_ = false;  // Neither this node nor any member of some other region can be dialled.
   std::optional<Search> search_;
   // When the link to each peer broke, and the watermarks that it had reported.
   std::map<Origin, std::pair<SteadyMs, Stamps>> relinking_;
