@@ -86,6 +86,15 @@ TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim]"
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim]") {
+  const Outcome outcome = run(Faults::swarm(GENERATE(
+      396576490ULL,  // The link that carries the detour is reset.
+      396576717ULL,  // Two regions only dial, so their detour lasts.
+      396577107ULL)));  // The only listener crashes with writes that it has acknowledged.
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[sim]") {
   const std::uint64_t seed = GENERATE(
       332367439ull,  // A write came after its node had crashed, superseded another, and was forgotten at once.

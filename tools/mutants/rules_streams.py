@@ -245,7 +245,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      " && now.steady - state.advanced_at < timing::defer_max", ""),
     ("proxy: the backlog of a writer that has ended is sent", "gossip/replication/proxy_replays.cpp",
      "is_scanning(link) || !is_proxy(now)", "true"),
-    ("proxy: its watermarks wait for the versions that it has omitted", "gossip/replication/proxy_replays.cpp",
+    ("proxy: its watermarks wait for the omitted versions", "gossip/replication/proxy_replays.cpp",
      " && has_reached(link, replay->confirmed.omitted)", ""),
     ("proxy: a new stream repeats the unconfirmed records", "gossip/replication/sender.cpp",
      "  proxy_.rewind(link);\n", ""),
