@@ -133,7 +133,7 @@ struct MemberEngine::Dispatch {
   void operator()(const ReceivedVersions& versions) const { r.auditor.on_versions(now, link, versions); }
   void operator()(const ChunkRequest& request) const { r.transfers.on_chunk_request(now, link, request); }
   void operator()(const ReceivedChunk& chunk) const {
-    if (chunk.precedes_record) return r.receiver.on_session_chunk(link, chunk);
+    if (chunk.precedes_record) return r.receiver.on_session_chunk(now, link, chunk);
     const auto ended = r.transfers.on_chunk(now, link, chunk);
     if (!ended) return;
     if (ended->is_relayed) r.sender.schedule_relay();

@@ -6,6 +6,11 @@
 namespace geolru::gossip {
 namespace {
 
+/// Another region asks for a writer before that writer counts as stalled. No running writer is silent this long.
+constexpr Ms silence_min = timing::remote_heartbeat_idle * 3 / 2;
+/// This long after a writer's end, its proxy has either finished or has a late stream.
+constexpr Ms proxy_seen_within{7'000};
+
 bool has_reached(const Link& link, const Stamps& stamps) {
   return unsafe_up_to(stamps, link.progress.watermarks()).is_zero();
 }
@@ -124,16 +129,21 @@ void ProxyReplays::rewind(const Link& link) {
 }
 
 bool ProxyReplays::is_left_to_proxy(Now now, const Link& link, Origin writer) const {
-  const Member* const ended = cluster_.membership.find(writer);
-  if (!link.speaks_replays() || writer == Origin::none || !replica_.is_stalled(now, writer)) return false;
-  // A restart removes the old incarnation from the membership, so its region is unknown.
-  const auto may_be_proxy = [&](const Member& member) {
-    return (ended == nullptr || member.region == ended->region) && !replica_.is_stalled(now, member.origin);
+  const Ms silence = cluster_.watermarks.stalled_for(writer, now.steady);
+  if (!link.speaks_replays() || writer == Origin::none || silence < silence_min) return false;
+  const auto lags = [&](Origin origin) {
+    return cluster_.watermarks.of(origin).ms() - link.progress.watermarks().find(origin).ms() >
+           timing::stream_gap;
   };
+  const bool may_begin = silence < proxy_seen_within && lags(writer) &&
+                         store_.newest(writer) > link.progress.watermarks().find(writer);
+  // A restart removes the old incarnation from the membership, so its region is unknown.
+  const Member* const ended = cluster_.membership.find(writer);
   return std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
     const auto& [origin, member] = row;
-    const Ms lag = cluster_.watermarks.of(origin).ms() - link.progress.watermarks().find(origin).ms();
-    return lag > timing::stream_gap && may_be_proxy(member);
+    return origin != writer && (ended == nullptr || member.region == ended->region) &&
+           member.region != link.peer().region && !replica_.is_stalled(now, origin) &&
+           (may_begin || lags(origin));
   });
 }
 

@@ -40,7 +40,7 @@ class ProxyReplays : Component {
   void rewind(const Link& link);
   void clear() { replays_.clear(); }
 
-  /// Returns true if `writer` has ended, and the peer is still behind a running member of the writer's region.
+  /// Returns true if `writer` has ended, and a proxy is probably sending its writes to the peer's region.
   [[nodiscard]] bool is_left_to_proxy(Now now, const Link& link, Origin writer) const;
 
  private:

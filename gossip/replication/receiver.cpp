@@ -106,8 +106,9 @@ void Receiver::on_tick(Now now) {
   }
 }
 
-void Receiver::on_session_chunk(const Link& link, const ReceivedChunk& chunk) {
+void Receiver::on_session_chunk(Now now, const Link& link, const ReceivedChunk& chunk) {
   ++stats_.chunks_in;
+  catch_up_client_.on_records(now, link);
   if (link.takes_chunks_first() && store_.may_fit(chunk.key_bytes, chunk.value_bytes))
     streams_[link].session.append(chunk);
 }

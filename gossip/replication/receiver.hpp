@@ -40,7 +40,7 @@ class Receiver : Component {
 
   [[nodiscard]] Verdict on_digest(Now now, Link& link, const Digest& digest);
   [[nodiscard]] Verdict on_records(Now now, Link& link, const ReceivedRecords& received);
-  void on_session_chunk(const Link& link, const ReceivedChunk& chunk);
+  void on_session_chunk(Now now, const Link& link, const ReceivedChunk& chunk);
   void on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat);
   /// Called every round. Reports the number of bytes read to each peer that has sent data and may be using
   /// this node to relay its writes.

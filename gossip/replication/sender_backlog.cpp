@@ -63,7 +63,10 @@ void Sender::narrow_scan(const Link& link) {
 }
 
 void Sender::cancel_scan(Now now, Link& link) {
-  if (link.streams.out() != Link::Out::scanning || !has_lanes(link)) return;
+  const OutboundStream& stream = streams_[link];
+  const bool awaits_sessions = link.is_paced() && !stream.sessions.empty() && stream.pending &&
+                               stream.pending->heartbeat.complete && !stream.pending->heartbeat.resync;
+  if (!awaits_sessions && (link.streams.out() != Link::Out::scanning || !has_lanes(link))) return;
   link.receipts.on_postponed(
       now.steady);  // The pause until the next request is no reason for a second relay.
   stop_stream(now, link);

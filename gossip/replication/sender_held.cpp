@@ -15,7 +15,9 @@ std::optional<Hlc> Sender::admitted_by(Now now, const Link& link) const {
 }
 
 void Sender::hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records) {
-  if (link.takes_chunks_first() && (has_lanes(link) || link.streams.out() == Link::Out::live)) {
+  // A neighbour that copies the store pulls only the large values that it has room for.
+  const bool is_copy = link.streams.out() != Link::Out::live && scans_[link].kind != CatchUpKind::push;
+  if (link.takes_chunks_first() && (has_lanes(link) || !is_copy)) {
     OutgoingSessions& sessions = streams_[link].sessions;
     const bool was_idle = sessions.empty();
     sessions.take_from(records, store_.options().key_rules);

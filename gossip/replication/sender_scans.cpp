@@ -304,6 +304,7 @@ void Sender::consider_push(Now now, Link& link, Origin wanted) {
       const auto summary = store_.orphan_summary(origin, std::max(ours, theirs));
       if (summary.empty() || pushes_.has_sent(link, origin, summary)) continue;
     }
+    if (proxy_.is_left_to_proxy(now, link, origin)) continue;
     start_catch_up(now, link, {}, CatchUpKind::push);
     return;
   }

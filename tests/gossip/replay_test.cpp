@@ -154,6 +154,27 @@ TEST_CASE("lanes: the record and the watermark of a large session follow its chu
   CHECK(far.promised(far.writer.store->self()) > before);
 }
 
+TEST_CASE("lanes: a cancelled catch-up drops the large sessions that it has yet to send", "[stream]") {
+  FarReader far;
+  far.wires.set(far.writer, "session", std::string(600'000, 'x'));
+  far.link();
+  far.wires.say(*far.peer, Digest{.cancels = true});
+  far.read_all();
+  CHECK(far.sent("session").empty());
+}
+
+TEST_CASE("proxy: no push repeats its work", "[stream]") {
+  Proxy far;
+  far.greet();
+  const Hlc now = Hlc::at(far.wires.wall(far.writer));
+  Stamps current{{far.writer.store->self(), now}, {far.neighbour, now}};
+  std::ranges::sort(current);
+  far.wires.say(*far.peer, Digest{.watermarks = current,
+                                  .request = Request::push,
+                                  .wanted = GENERATE(false, true) ? far.ended : Origin::none});
+  CHECK(far.pages_sent() == 0);
+}
+
 TEST_CASE("detour: a push that continues a refused one raises no watermark", "[stream]") {
   const bool is_refused = GENERATE(false, true);
   FarReader far;
