@@ -43,6 +43,7 @@ class CatchUpClient : Component {
   /// sending them, or doing so would replace an interrupted catch-up that can still be resumed.
   [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
   [[nodiscard]] RegionSource& region_source() { return region_source_; }
+  [[nodiscard]] const RegionSource& region_source() const { return region_source_; }
 
   // -- The catch-up under way ------------------------------------------------------------------------
 

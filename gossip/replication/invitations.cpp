@@ -36,6 +36,7 @@ const Link* Invitations::pushing_link() const {
 }
 
 void Invitations::on_round(Now now) {
+  if (client_.region_source().is_taken(now)) caught_up_at_ = now.steady;
   const Link* const pushing = pushing_link();
   if (pushing == nullptr) return take_detours(now);
   // A push replaces its sender's stream, so it repeats only the backlog of other writers.
@@ -47,7 +48,7 @@ void Invitations::on_round(Now now) {
 void Invitations::on_catch_up_ended(Now now, const Link& link) {
   if (link.is_near()) return;
   last_source_ = link.peer().origin;
-  last_ended_at_ = now.steady;
+  caught_up_at_ = now.steady;
   if (has_detour_ && pushing_link() == nullptr) take_detours(now);
 }
 
@@ -92,7 +93,7 @@ bool Invitations::needs_detour(Now now) const {
 bool Invitations::has_detour(Now now, Origin writer) const {
   // At a heal, the heartbeats that have waited in sockets advance watermarks too.
   const bool is_healing =
-      cluster_.inflow.awaits_backlog(now) && last_ended_at_ < cluster_.inflow.backlog_since();
+      cluster_.inflow.awaits_backlog(now) && caught_up_at_ < cluster_.inflow.backlog_since();
   if (is_healing && !has_detour_ && now.steady - cluster_.inflow.backlog_since() < timing::relink_wait)
     return false;
   const Ms absent_for = cluster_.inflow.absent_for(now, writer);

@@ -40,7 +40,9 @@ class Invitations : Component {
   const CatchUpClient& client_;
   bool has_detour_ = false;            // Some detour works, and a push from a second source would repeat it.
   Origin last_source_ = Origin::none;  // The peer in another region whose catch-up or push ended last.
-  SteadyMs last_ended_at_{}, next_detour_at_{};
+  SteadyMs
+      caught_up_at_{};  // When this node or a neighbour last got writes by a catch-up from another region.
+  SteadyMs next_detour_at_{};
   SteadyMs rests_until_{};  // Until then, no detour adds to a backlog.
 };
 

@@ -45,7 +45,7 @@ TEST_CASE("slow link: a detour through a third region settles", "[sim]") {
 }
 
 TEST_CASE("slow link: a detour settles beside the sweep of rows", "[sim]") {
-  CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(6000577U, 6009841U)), nullptr));
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(6000577U, 6009841U, 11000545U)), nullptr));
 }
 
 TEST_CASE("slow link: a restart at a high load repeats no other writer's backlog", "[sim]") {
