@@ -25,6 +25,7 @@ class Inflow : Component {
   /// Returns true while a stream is late, and for up to 10 s afterwards, because the writers of a region link
   /// one by one after a cut.
   [[nodiscard]] bool awaits_backlog(Now now) const { return now.steady < backlog_until_; }
+  [[nodiscard]] bool is_late(Origin writer) const { return late_.contains(writer); }
   /// Returns true if the stream of any writer but `one` was late in the last round.
   [[nodiscard]] bool is_any_late_but(Origin one) const {
     return late_.size() > (late_.contains(one) ? 1 : 0);

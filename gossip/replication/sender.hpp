@@ -32,6 +32,7 @@ class Sender : Component {
         watermarks_{cluster.watermarks},
         clock_watch_{cluster.clock_watch},
         ownership_{cluster.ownership},
+        inflow_{cluster.inflow},
         transfers_{transfers},
         proxy_{context, cluster, replica} {}
 
@@ -195,6 +196,7 @@ class Sender : Component {
   Watermarks& watermarks_;
   const ClockWatch& clock_watch_;
   Ownership& ownership_;
+  const Inflow& inflow_;
   const Transfers& transfers_;
   ProxyReplays proxy_;
   Hlc last_large_;

@@ -294,7 +294,10 @@ void Sender::consider_push(Now now, Link& link, Origin wanted) {
     if (theirs >= ours && !replica_.recent_writers().contains(origin)) continue;
     if (origin == link.peer().origin || is_streamed(now, link, origin)) continue;
     const bool is_stalled = replica_.is_stalled(now, origin);
-    const Ms lag = (is_dated ? std::min(ours, sent_at) : ours).ms() - theirs.ms();
+    // Old writes that a push has just brought go on to the neighbours at once, or these would ask abroad too.
+    const bool is_old_news =
+        link.is_near() && sent_at.ms() - ours.ms() > timing::lag_worth_pushing && !inflow_.is_late(origin);
+    const Ms lag = (is_old_news ? sent_at : is_dated ? std::min(ours, sent_at) : ours).ms() - theirs.ms();
     const bool lags =
         is_believed && ours > theirs && (is_stalled || origin == wanted || lag > timing::lag_worth_pushing);
     if (!lags) {

@@ -1,5 +1,7 @@
 // A narrow line between regions: one named case of the simulator's check for each fault.
+#include "demo/sim/cluster.hpp"
 #include "demo/sim/slow_link_check.hpp"
+#include "demo/sim/whole_regions.hpp"
 #include "tests/support/catch.hpp"
 
 namespace geolru::sim {
@@ -60,6 +62,38 @@ TEST_CASE("slow link: a large session never goes missing", "[sim]") {
                        .page_bytes = 5'000,
                        .has_large_session = true};
   CHECK_NOTHROW(check_slow_link(shape, nullptr));
+}
+
+TEST_CASE("slow link: the large sessions of a writer that crashes cross once", "[sim]") {
+  Faults faults = Faults::none(GENERATE(range(0U, 12U)));
+  CAPTURE(faults.seed);
+  faults.regions = 2;
+  faults.nodes = 6;
+  faults.line_bytes_per_s = 200'000;
+  faults.capacities = {{.entries = 1'000, .stubs = 1'000}};
+  faults.capacity_bytes = std::size_t{256} << 20;
+  faults.max_ttl = 10min;
+  struct : Watcher {
+    void sending(NodeId from, NodeId to, const Frame& frame) override {
+      if (from % 2 == 0 && to % 2 == 1) bytes += frame->size();
+    }
+    std::size_t bytes = 0;
+  } line;
+  World world{world_options(faults)};
+  for (unsigned i = 0; i < faults.nodes; ++i) {
+    NodeSpec spec = node_spec(faults, i);
+    spec.store.key_rules.add("session", crdt::KeyRule::session);
+    world.start(world.add(spec));
+  }
+  await_whole_regions(world);
+  world.pass(10s);
+  world.watch(line);
+  for (const char* key : {"session1", "session2", "session3"}) world.set(0, key, faults.max_ttl, 1'000'000);
+  world.pass(1s + 200ms * faults.seed);
+  world.crash(0);
+  world.pass(60s);
+  CHECK(line.bytes < 4'500'000);
+  for (const NodeId node : {1, 3, 5}) CHECK(world.look_up(node, "session3").has_value());
 }
 
 TEST_CASE("slow link: a replay ends although the rings overflow behind a large session", "[sim]") {
