@@ -35,8 +35,7 @@ bool ProxyReplays::is_proxy(Now now) const {
   });
 }
 
-/// Without a backlog, the last moments of an ended writer are left to anti-entropy.
-bool ProxyReplays::is_scan_due(Now now, const Link& link, bool is_late) {
+bool ProxyReplays::is_scan_due(Now now, const Link& link) {
   if (is_scanning(link) || !is_proxy(now)) return false;
   const Replay* const replay = find(link);
   return std::ranges::any_of(cluster_.watermarks.all(), [&](const auto& row) {
@@ -46,20 +45,18 @@ bool ProxyReplays::is_scan_due(Now now, const Link& link, bool is_late) {
       if (crdt::find_stamp(replay->current.omitted, origin) > theirs) return replica_.is_stalled(now, origin);
       theirs = std::max(theirs, crdt::find_stamp(replay->current.promised, origin));
     }
-    return ours.ms() - theirs.ms() > (is_late ? Ms{0} : timing::stream_gap) &&
-           replica_.is_stalled(now, origin) && !cluster_.watermarks.was_abroad(origin) &&
+    return ours > theirs && replica_.is_stalled(now, origin) && !cluster_.watermarks.was_abroad(origin) &&
            store_.newest(origin) > theirs;
   });
 }
 
-bool ProxyReplays::needs_report(Now now, const Link& link, bool is_late) {
+bool ProxyReplays::needs_report(Now now, const Link& link) {
   const Replay* const replay = find(link);
-  return is_scan_due(now, link, is_late) ||
-         (replay != nullptr && !has_reached(link, replay->current.omitted));
+  return is_scan_due(now, link) || (replay != nullptr && !has_reached(link, replay->current.omitted));
 }
 
-void ProxyReplays::on_report(Now now, const Link& link, bool is_late) {
-  if (!is_scan_due(now, link, is_late)) return;
+void ProxyReplays::on_report(Now now, const Link& link) {
+  if (!is_scan_due(now, link)) return;
   if (replays_.size() >= limits::catch_ups_kept_max)
     std::erase_if(replays_, [&](const auto& row) { return links_.with(row.first) == nullptr; });
   Position& position = replays_[link.peer().origin].current;
@@ -135,8 +132,9 @@ bool ProxyReplays::is_left_to_proxy(Now now, const Link& link, Origin writer) co
     return cluster_.watermarks.of(origin).ms() - link.progress.watermarks().find(origin).ms() >
            timing::stream_gap;
   };
-  const bool may_begin = silence < proxy_seen_within && lags(writer) &&
-                         store_.newest(writer) > link.progress.watermarks().find(writer);
+  const bool may_begin =
+      silence < proxy_seen_within && std::min(cluster_.watermarks.of(writer), store_.newest(writer)) >
+                                         link.progress.watermarks().find(writer);
   // A restart removes the old incarnation from the membership, so its region is unknown.
   const Member* const ended = cluster_.membership.find(writer);
   return std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {

@@ -22,10 +22,10 @@ class ProxyReplays : Component {
   ProxyReplays(Context& context, const ClusterState& cluster, const Replica& replica)
       : Component{context}, cluster_{cluster}, replica_{replica} {}
 
-  /// Returns true if the next step depends on fresh watermarks of the peer. `is_late` describes the own stream.
-  [[nodiscard]] bool needs_report(Now now, const Link& link, bool is_late);
+  /// Returns true if the next step depends on fresh watermarks of the peer.
+  [[nodiscard]] bool needs_report(Now now, const Link& link);
   /// Called when the peer has reported its watermarks. Begins a scan if one is needed.
-  void on_report(Now now, const Link& link, bool is_late);
+  void on_report(Now now, const Link& link);
   [[nodiscard]] bool is_scanning(const Link& link) const;
   /// Appends about `bytes` of records to `out`, early changes first. Returns the number of slots examined.
   std::size_t scan(Now now, const Link& link, std::size_t bytes, std::vector<crdt::Outgoing>& out);
@@ -56,7 +56,7 @@ class ProxyReplays : Component {
 
   [[nodiscard]] const Replay* find(const Link& link) const;
   [[nodiscard]] bool is_proxy(Now now) const;
-  [[nodiscard]] bool is_scan_due(Now now, const Link& link, bool is_late);
+  [[nodiscard]] bool is_scan_due(Now now, const Link& link);
   void omit_running(Now now, const Link& link, Position& position);
 
   const ClusterState& cluster_;

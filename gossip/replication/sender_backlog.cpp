@@ -13,8 +13,9 @@ bool Sender::lacks_writes_of(const Link& link, Origin origin) {
 
 /// A catch-up of all origins includes the writes of ended writers anyway.
 bool Sender::may_act_as_proxy(const Link& link) const {
-  return link.speaks_replays() && has_lanes(link) &&
-         (link.streams.out() == Link::Out::live || !scans_[link].is_of_all());
+  const auto& pending = streams_[link].pending;
+  const bool has_ended = link.streams.out() == Link::Out::live && !(pending && pending->heartbeat.complete);
+  return link.speaks_replays() && has_lanes(link) && (has_ended || !scans_[link].is_of_all());
 }
 
 /// Sends the writes of ended neighbours, and returns true if the stream may go on. The stream waits for these
@@ -33,7 +34,7 @@ bool Sender::pump_proxy(Now now, Link& link) {
 void Sender::tend_proxy(Now now, Link& link) {
   if (!may_act_as_proxy(link)) return;
   if (!streams_[link].holds_records()) proxy_.checkpoint(now, link);
-  if (proxy_.needs_report(now, link, streams_[link].sends_early)) request_report(now, link);
+  if (proxy_.needs_report(now, link)) request_report(now, link);
 }
 
 /// Returns true if a stream of this node to the peer's region is late. Just after a cut, that shows only in the

@@ -101,7 +101,7 @@ void Sender::on_report(Now now, Link& link) {
   heartbeats_[link].report_requested_at.reset();
   const bool is_behind = !unsafe_beyond(link, watermarks_.of(store_.self())).is_zero();
   if (link.streams.out() == Link::Out::live && is_behind) stop_stream(now, link);
-  if (may_act_as_proxy(link)) proxy_.on_report(now, link, streams_[link].sends_early);
+  if (may_act_as_proxy(link)) proxy_.on_report(now, link);
   // If the peer still lacks writes that this node received before it began to relay, send them in a push. Do
   // so only once the previous push is acknowledged, since on a slow link this digest may predate it.
   Stamps watermarks = relayed_watermarks(now);

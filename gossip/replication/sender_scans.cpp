@@ -86,7 +86,7 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
     return;
   }
   prepare_lanes(now, link, resume_token.empty());
-  if (is_replay) proxy_.on_report(now, link, streams_[link].sends_early);
+  if (is_replay) proxy_.on_report(now, link);
   pump(now, link);
 }
 
