@@ -20,7 +20,7 @@ std::vector<Origin> Inflow::streamed(Now now) const {
 void Inflow::on_round(Now now) {
   const std::vector<Origin> origins = streamed(now);
   // A wrong clock can hold a watermark back for good, so lag means a backlog only while records arrive.
-  const bool has_records = std::exchange(records_in_, stats_.records_in) != stats_.records_in;
+  const bool has_records = std::exchange(has_arrivals_, false);
   if (has_records) busy_until_ = now.steady + timing::relink_wait;
   const WallMs time = store_.clock().now(now.wall);
   if (!awaits_backlog(now)) backlog_since_ = now.steady;

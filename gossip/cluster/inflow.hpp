@@ -20,6 +20,8 @@ class Inflow : Component {
   Inflow(Context& context, Watermarks& watermarks, const Membership& membership)
       : Component{context}, watermarks_{watermarks}, membership_{membership} {}
 
+  /// Called for each message of records, and each chunk of a session.
+  void on_arrival() { has_arrivals_ = true; }
   void on_round(Now now);
 
   /// Returns true while a stream is late, and for up to 10 s afterwards, because the writers of a region link
@@ -52,7 +54,7 @@ class Inflow : Component {
   const Membership& membership_;
   std::map<Origin, Writer> writers_;
   std::set<Origin> late_;
-  std::uint64_t records_in_ = 0;
+  bool has_arrivals_ = false;
   SteadyMs backlog_since_{}, backlog_until_{}, busy_until_{};
 };
 

@@ -120,7 +120,9 @@ bool Invitations::may_add_to_backlog(Now now, const Link& link, Origin writer) c
   if (now.steady < rests_until_) return false;
   const Ms waited =
       std::min(cluster_.inflow.absent_for(now, writer), now.steady - cluster_.inflow.backlog_since());
-  return has_detour(now, writer) || (has_news(link, writer) && waited >= timing::relink_wait);
+  // Once no stream is late, a proxy is about to send the watermark of a writer that has ended.
+  const bool has_backlog = cluster_.inflow.is_any_late_but(writer);
+  return has_detour(now, writer) || (has_backlog && has_news(link, writer) && waited >= timing::relink_wait);
 }
 
 /// Prefers a neighbour with a lower origin, and then another region. So one member of this region takes the

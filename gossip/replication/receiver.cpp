@@ -103,11 +103,18 @@ void Receiver::on_tick(Now now) {
     const bool may_relay = link->speaks_receipts() && (!link->is_near() || link->peer().address.empty());
     if (may_relay && (streams_[*link].receipt_due || link->activity.heard_at() > link->activity.framed_at()))
       send_receipt(now, *link);
+    // An empty message shows the neighbours that the late stream is moving, so that they invite no push.
+    if (relays_chunks_ && link->is_near() && link->takes_chunks_first() &&
+        outbox_.can_send(*link, Priority::control))
+      outbox_.send(*link, Records{.early = true});
   }
+  relays_chunks_ = false;
 }
 
 void Receiver::on_session_chunk(Now now, const Link& link, const ReceivedChunk& chunk) {
   ++stats_.chunks_in;
+  cluster_.inflow.on_arrival();
+  relays_chunks_ = relays_chunks_ || link.relays();
   catch_up_client_.on_records(now, link);
   if (link.takes_chunks_first() && store_.may_fit(chunk.key_bytes, chunk.value_bytes))
     streams_[link].session.append(chunk);
@@ -125,6 +132,7 @@ Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& receive
 }
 
 Verdict Receiver::merge(Now now, Link& link, const ReceivedRecords& received) {
+  cluster_.inflow.on_arrival();
   streams_[link].receipt_due = true;
   if (received.wants_receipt) send_receipt(now, link);
   if (!received.early) {

@@ -82,6 +82,7 @@ class Receiver : Component {
   Transfers& transfers_;
   std::deque<Refusal> refusals_;  // Oldest first. Invariant: one per key, and at most limits::refusals_max.
   std::uint64_t heartbeats_ = 0;
+  bool relays_chunks_ = false;  // A chunk of a session that this node will relay has arrived in this round.
   PerLink<InboundStream> streams_{links_};
 };
 
