@@ -114,15 +114,25 @@ bool Invitations::is_wanted(Now now, const Member& writer) const {
          (has_detour_ || cluster_.watermarks.stalled_for(writer.origin, now.steady) < timing::detour_kept);
 }
 
+/// Returns true if the writer has ended, as far as the peer knows, and a member of its region still streams.
+bool Invitations::has_proxy(Now now, const Link& link, Origin writer) const {
+  const StampColumn& known = link.progress.watermarks();
+  if (known.find(link.peer().origin).ms() - known.find(writer).ms() < timing::lag_worth_pushing) return false;
+  return link.speaks_replays() && std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
+           return row.second.region != options_.region &&
+                  row.second.region == cluster_.membership.find(writer)->region &&
+                  cluster_.inflow.absent_for(now, row.first) < timing::stream_gap;
+         });
+}
+
 /// On a congested line, a stream may only seem absent, and at the start of a backlog it may be about to return.
 bool Invitations::may_add_to_backlog(Now now, const Link& link, Origin writer) const {
   if (link.is_near()) return true;
   if (now.steady < rests_until_) return false;
   const Ms waited =
       std::min(cluster_.inflow.absent_for(now, writer), now.steady - cluster_.inflow.backlog_since());
-  // Once no stream is late, a proxy is about to send the watermark of a writer that has ended.
-  const bool has_backlog = cluster_.inflow.is_any_late_but(writer);
-  return has_detour(now, writer) || (has_backlog && has_news(link, writer) && waited >= timing::relink_wait);
+  return has_detour(now, writer) ||
+         (!has_proxy(now, link, writer) && has_news(link, writer) && waited >= timing::relink_wait);
 }
 
 /// Prefers a neighbour with a lower origin, and then another region. So one member of this region takes the

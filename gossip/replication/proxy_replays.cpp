@@ -128,10 +128,6 @@ void ProxyReplays::rewind(const Link& link) {
 bool ProxyReplays::is_left_to_proxy(Now now, const Link& link, Origin writer) const {
   const Ms silence = cluster_.watermarks.stalled_for(writer, now.steady);
   if (!link.speaks_replays() || writer == Origin::none || silence < silence_min) return false;
-  const Replay* const own = find(link);
-  if (own != nullptr && link.streams.out() != Link::Out::idle &&
-      !crdt::find_stamp(own->current.promised, writer).is_zero() && has_reached(link, own->current.omitted))
-    return true;
   const auto lags = [&](Origin origin) {
     return cluster_.watermarks.of(origin).ms() - link.progress.watermarks().find(origin).ms() >
            timing::stream_gap;
