@@ -204,8 +204,7 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
     // The listener that has acknowledged a write may crash before its detour has passed the write on.
     if (has_indirect_region_) stamp = std::min(stamp, Hlc::at(now.wall - acknowledgement_margin));
     for (const auto& [peer, lost] : relinking_) {
-      if (const Hlc theirs = crdt::find_stamp(lost.second, origin); !theirs.is_zero())
-        stamp = std::min(stamp, theirs);
+      if (const Hlc had = crdt::find_stamp(lost.second, origin); !had.is_zero()) stamp = std::min(stamp, had);
     }
     for (std::size_t i = 0; i < links.size(); ++i) {
       const Link* const link = links[i].second;
