@@ -90,7 +90,8 @@ void Backlog::note_members() {
     }
     Awaited& awaited = is_near ? neighbours_[origin] : regions_[member.region];
     if (awaited.acknowledged.is_zero())
-      awaited.acknowledged = std::max(Hlc::at(member.began), watermarks_.of(origin));
+      awaited = {.acknowledged = std::max(Hlc::at(member.began), watermarks_.of(origin)),
+                 .is_guessed = !is_near};
     if (is_near) awaited.address = member.address;
     awaited.is_member = true;
   }
@@ -111,6 +112,7 @@ void Backlog::note_links() {
     if (awaited == nullptr) continue;
     const Hlc acknowledged = link->progress.watermarks().find(store_.self());
     const bool is_first = !std::exchange(awaited->is_linked, true);
+    awaited->is_guessed = awaited->is_guessed && acknowledged.is_zero();
     if (!acknowledged.is_zero() && (is_first || acknowledged > awaited->acknowledged))
       awaited->acknowledged = acknowledged;
   }
@@ -172,7 +174,7 @@ std::optional<Hlc> Backlog::acknowledged_by_absent() const {
   std::optional<Hlc> least;
   if (search_) least = search_->acknowledged;
   const auto include = [&](const Awaited& each) {
-    const Hlc safe = Hlc::at(each.acknowledged.ms() - acknowledgement_margin);
+    const Hlc safe = each.is_guessed ? Hlc{} : Hlc::at(each.acknowledged.ms() - acknowledgement_margin);
     if (!each.is_linked) least = std::min(least.value_or(safe), safe);
   };
   for (const auto& [origin, neighbour] : neighbours_) include(neighbour);

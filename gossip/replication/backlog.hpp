@@ -48,7 +48,8 @@ class Backlog : Component {
     Hlc acknowledged;  // The peer's watermark for this node's writes, as of its last link.
     Address address{};
     bool is_linked = false;
-    bool is_member = false;  // The neighbour, or a node of the region, has a membership record.
+    bool is_guessed = false;  // The region has acknowledged nothing to this node, and may be in a backlog.
+    bool is_member = false;   // The neighbour, or a node of the region, has a membership record.
   };
 
   /// A time in which members may run that this node has not heard of.

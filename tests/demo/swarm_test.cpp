@@ -95,6 +95,14 @@ TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim]") 
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim]") {
+  const Outcome outcome = run(Faults::swarm(GENERATE(
+      732921710ULL,  // A member starts in a short gap between two cuts.
+      732921983ULL)));  // A sweep meets the entries of a clear.
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[sim]") {
   const std::uint64_t seed = GENERATE(
       332367439ull,  // A write came after its node had crashed, superseded another, and was forgotten at once.
