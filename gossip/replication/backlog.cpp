@@ -135,13 +135,19 @@ void Backlog::exchange_absent_regions() {
 }
 
 void Backlog::on_link_lost(Now now, const Link& link) {
-  if (!link.is_near() && digests_.has_heard(link) && relinking_.size() < limits::catch_ups_kept_max)
-    relinking_[link.peer().origin] = {now.steady, link.progress.watermarks().sorted()};
+  const Member* const member = membership_.find(link.peer().origin);
+  const bool was_needed = now.steady - link.activity.needed_at() < timing::unneeded_max;
+  if (link.is_near() || !digests_.has_heard(link) || !was_needed || member == nullptr || member->left) return;
+  if (relinking_.size() < limits::catch_ups_kept_max)
+    relinking_[member->origin] = {now.steady, member->region, link.progress.watermarks().sorted()};
 }
 
 void Backlog::forget_ended(Now now) {
   std::erase_if(relinking_, [&](const auto& row) {
-    return now.steady - row.second.first >= timing::relink_wait || links_.with(row.first) != nullptr;
+    const auto region = regions_.find(row.second.region);
+    const bool is_cut_off = region != regions_.end() && !region->second.is_linked;
+    return links_.with(row.first) != nullptr ||
+           (!is_cut_off && now.steady - row.second.at >= timing::relink_wait);
   });
   std::set<std::string_view> taken;
   if (const Member* own = membership_.find(store_.self())) taken.insert(own->address);
@@ -206,7 +212,8 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
     // The listener that has acknowledged a write may crash before its detour has passed the write on.
     if (has_indirect_region_) stamp = std::min(stamp, Hlc::at(now.wall - acknowledgement_margin));
     for (const auto& [peer, lost] : relinking_) {
-      if (const Hlc had = crdt::find_stamp(lost.second, origin); !had.is_zero()) stamp = std::min(stamp, had);
+      if (const Hlc had = crdt::find_stamp(lost.watermarks, origin); !had.is_zero())
+        stamp = std::min(stamp, had);
     }
     for (std::size_t i = 0; i < links.size(); ++i) {
       const Link* const link = links[i].second;

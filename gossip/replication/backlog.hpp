@@ -3,7 +3,7 @@
 //
 // Forgetting a stub before a peer has it makes that peer drop its older values. So the store waits for:
 //   - every linked peer, according to the watermarks that the peer has reported. A lost link to another region
-//     counts for 10 s more, since its peer may be behind the rest of that region;
+//     counts for 10 s more, and while that region has no other, since its peer may be behind with some writers;
 //   - every neighbour without a link, until it leaves or a newer process has its address. Once its membership
 //     record has expired, it counts only while this node is not linked with most of the region. So a crash
 //     does not tie up the reserve for long, and a returning minority does not empty the majority;
@@ -31,7 +31,7 @@ class Backlog : Component {
 
   /// Tells the store which writes all peers have, so that it drops those stubs first. Called every round.
   void update_acknowledged(Now now);
-  /// Called when an established link breaks.
+  /// Called when a link closes.
   void on_link_lost(Now now, const Link& link);
   /// Returns true if the store keeps stubs for a peer that has no link.
   [[nodiscard]] bool is_peer_absent() const { return acknowledged_by_absent().has_value(); }
@@ -50,6 +50,12 @@ class Backlog : Component {
     bool is_linked = false;
     bool is_guessed = false;  // The region has acknowledged nothing to this node, and may be in a backlog.
     bool is_member = false;   // The neighbour, or a node of the region, has a membership record.
+  };
+
+  struct LostLink {
+    SteadyMs at;
+    std::string region;
+    Stamps watermarks;  // As last reported by the peer.
   };
 
   /// A time in which members may run that this node has not heard of.
@@ -79,8 +85,7 @@ class Backlog : Component {
   bool awaits_diallers_ = false;
   bool has_indirect_region_ = false;  // Neither this node nor any member of some other region can be dialled.
   std::optional<Search> search_;
-  // When the link to each peer broke, and the watermarks that it had reported.
-  std::map<Origin, std::pair<SteadyMs, Stamps>> relinking_;
+  std::map<Origin, LostLink> relinking_;
   std::map<Origin, Awaited> neighbours_;
   std::map<std::string, Awaited> regions_;
   std::shared_ptr<const Stamps> acknowledged_;  // The argument of the last Store::keep_unacknowledged().

@@ -44,7 +44,6 @@ void Sessions::on_disconnected(Now now, Link& link, const std::string& reason) {
   if (link.is_established()) {
     outbox_.log(now, Severity::info, Topic::lost, link, "lost ", name_of(link), ": ", reason);
     ++stats_.links_lost;
-    replication_.backlog.on_link_lost(now, link);
   } else {
     log_no_connection(now, link, reason);
   }
@@ -140,6 +139,7 @@ void Sessions::close_link(Now now, Link& link, Ended ended) {
 
 void Sessions::forget_link(Now now, Link& link, Ended ended) {
   replication_.sender.forget(link);
+  replication_.backlog.on_link_lost(now, link);
   fetcher_.forget(link);
   fetch_server_.forget(link);
   leases_.forget(link.id);
