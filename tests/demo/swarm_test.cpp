@@ -87,18 +87,18 @@ TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim]"
 }
 
 TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim]") {
-  const Outcome outcome = run(Faults::swarm(GENERATE(
-      396576490ULL,  // The link that carries the detour is reset.
-      396576717ULL,  // Two regions only dial, so their detour lasts.
-      396577107ULL)));  // The only listener crashes with writes that it has acknowledged.
+  const Outcome outcome = run(Faults::swarm(
+      GENERATE(396576490ULL,     // The link that carries the detour is reset.
+               396576717ULL,     // Two regions only dial, so their detour lasts.
+               396577107ULL)));  // The only listener crashes with writes that it has acknowledged.
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim]") {
-  const Outcome outcome = run(Faults::swarm(GENERATE(
-      732921710ULL,  // A member starts in a short gap between two cuts.
-      732921983ULL)));  // A sweep meets the entries of a clear.
+  const Outcome outcome =
+      run(Faults::swarm(GENERATE(732921710ULL,     // A member starts in a short gap between two cuts.
+                                 732921983ULL)));  // A sweep meets the entries of a clear.
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
