@@ -45,9 +45,13 @@ Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests
 void Backlog::note_strangers(Now now) {
   const bool is_linked = !links_.established().empty();
   // Nodes that only dial hear of each other through a listener. So after a listener's restart, the members
-  // that its first peers name may not be all, and it keeps every stub until the others have had time to dial.
-  awaits_diallers_ = is_linked && now.steady - started_at_ < redialling_time &&
-                     !links_.any_established([](const Link& link) { return !link.peer().address.empty(); });
+  // that its first peers name may not be all. Both sides keep every stub until the others have had time to dial.
+  const Member* const own = membership_.find(store_.self());
+  const auto knows_all = [&](const Link& link) {
+    if (link.peer().address.empty()) return now.steady - started_at_ >= redialling_time;
+    return own == nullptr || !own->address.empty() || now.wall - link.peer().began >= redialling_time;
+  };
+  awaits_diallers_ = is_linked && !links_.any_established(knows_all);
   has_linked_ = has_linked_ || is_linked;
   if (std::exchange(is_linked_, is_linked) && !is_linked && !options_.seeds.empty()) {
     const Hlc since = Hlc::at(store_.clock().now(now.wall) - acknowledgement_margin);
