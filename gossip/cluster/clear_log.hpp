@@ -3,7 +3,7 @@
 // calls.
 #pragma once
 
-#include "gossip/cluster/membership.hpp"
+#include "gossip/core/membership.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/cluster/membership.hpp"
-#include "gossip/cluster/watermarks.hpp"
+#include "gossip/core/membership.hpp"
+#include "gossip/core/watermarks.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {

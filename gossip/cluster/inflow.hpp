@@ -9,8 +9,8 @@
 #include <map>
 #include <set>
 
-#include "gossip/cluster/membership.hpp"
-#include "gossip/cluster/watermarks.hpp"
+#include "gossip/core/membership.hpp"
+#include "gossip/core/watermarks.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {

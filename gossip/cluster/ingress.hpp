@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/cluster/membership.hpp"
+#include "gossip/core/membership.hpp"
 #include "gossip/core/types.hpp"
 
 namespace geolru::gossip {

@@ -3,8 +3,8 @@
 // to be copied from a peer again. Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include "gossip/cluster/membership.hpp"
-#include "gossip/cluster/watermarks.hpp"
+#include "gossip/core/membership.hpp"
+#include "gossip/core/watermarks.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {

@@ -8,7 +8,7 @@
 #include <deque>
 #include <string>
 
-#include "gossip/cluster/membership.hpp"
+#include "gossip/core/membership.hpp"
 #include "gossip/link/links.hpp"
 
 namespace geolru::gossip {

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "gossip/cluster/membership.hpp"
+#include "gossip/core/membership.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {

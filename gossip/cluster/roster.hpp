@@ -7,9 +7,9 @@
 
 #include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/dialer.hpp"
-#include "gossip/cluster/membership.hpp"
 #include "gossip/cluster/own_host.hpp"
-#include "gossip/cluster/watermarks.hpp"
+#include "gossip/core/membership.hpp"
+#include "gossip/core/watermarks.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {

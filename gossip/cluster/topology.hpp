@@ -8,8 +8,8 @@
 
 #include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/ingress.hpp"
-#include "gossip/cluster/membership.hpp"
-#include "gossip/cluster/watermarks.hpp"
+#include "gossip/core/membership.hpp"
+#include "gossip/core/watermarks.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {

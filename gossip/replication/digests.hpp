@@ -3,7 +3,7 @@
 #pragma once
 
 #include "gossip/cluster/clock_watch.hpp"
-#include "gossip/cluster/membership.hpp"
+#include "gossip/core/membership.hpp"
 #include "gossip/link/context.hpp"
 #include "gossip/replication/replica.hpp"
 #include "gossip/replication/restoration.hpp"

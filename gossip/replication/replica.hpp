@@ -9,7 +9,7 @@
 #include "crdt/store/engine_store.hpp"
 #include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
-#include "gossip/cluster/watermarks.hpp"
+#include "gossip/core/watermarks.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {

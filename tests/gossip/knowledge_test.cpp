@@ -1,4 +1,4 @@
-#include "gossip/cluster/watermarks.hpp"
+#include "gossip/core/watermarks.hpp"
 
 #include "gossip/core/random.hpp"
 #include "tests/support/catch.hpp"

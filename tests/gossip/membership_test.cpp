@@ -1,4 +1,4 @@
-#include "gossip/cluster/membership.hpp"
+#include "gossip/core/membership.hpp"
 
 #include "crdt/limits.hpp"
 #include "tests/gossip/helpers.hpp"

@@ -1,6 +1,6 @@
 // Peers that name any number of origins cost rows of nobody, and no member is locked out.
 #include "crdt/limits.hpp"
-#include "gossip/cluster/watermarks.hpp"
+#include "gossip/core/watermarks.hpp"
 #include "tests/gossip/dialogue.hpp"
 #include "tests/support/catch.hpp"
 

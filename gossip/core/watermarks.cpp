@@ -1,4 +1,4 @@
-#include "gossip/cluster/watermarks.hpp"
+#include "gossip/core/watermarks.hpp"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>

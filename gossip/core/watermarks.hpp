@@ -1,4 +1,4 @@
-// gossip/cluster/watermarks.hpp – this node's version vector: for each origin, the stamp up to which the node
+// gossip/core/watermarks.hpp – this node's version vector: for each origin, the stamp up to which the node
 // has all writes. Not thread-safe: the engine serialises all calls.
 #pragma once
 

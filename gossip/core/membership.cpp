@@ -1,4 +1,4 @@
-#include "gossip/cluster/membership.hpp"
+#include "gossip/core/membership.hpp"
 
 #include <algorithm>
 #include <tuple>

@@ -1,4 +1,4 @@
-// gossip/cluster/membership.hpp – the cluster's members, as a last-writer-wins map with a record per origin.
+// gossip/core/membership.hpp – the cluster's members, as a last-writer-wins map with a record per origin.
 // The map is separate from the cached data, so eviction and clear() do not affect it. Nodes with the same
 // records and watermarks remove the same members. Not thread-safe: the engine serialises all calls.
 #pragma once
