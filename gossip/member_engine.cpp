@@ -213,7 +213,7 @@ void MemberEngine::receive(Now now, LinkId from, std::span<const std::byte> payl
 void MemberEngine::wake(Now now) {
   Replication& r = replication_;
   incarnation_.check_own_clock(now);
-  fetcher_.doubts().note_awake(now);
+  cluster_.stalls.note_awake(now);
   const auto is_due = [&](Timer timer) { return timers_.is_due(timer, now.steady); };
   if (is_due(Timer::pump)) {
     timers_.stop(Timer::pump);
@@ -295,7 +295,7 @@ void MemberEngine::on_gossip_round(Now now) {
         "early, and may grant such a lock again; set other_max_ttl on every node");
   }
   sessions_.connector().forget_addresses(now);
-  replication_.replica.on_gossip_round(now);
+  replication_.replica.on_gossip_round(now, cluster_.peers);
   if (!sessions_.departure().has_begun()) cluster_.roster.renew_self_if_due(now);
   links_.forget_before(horizon);
   if (store_.options().replicated)

@@ -8,6 +8,7 @@
 #include "gossip/cluster/ownership.hpp"
 #include "gossip/cluster/roster.hpp"
 #include "gossip/cluster/topology.hpp"
+#include "gossip/liveness/stalls.hpp"
 
 namespace geolru::gossip {
 
@@ -16,17 +17,21 @@ struct ClusterState {
       : dialer{context.options.seeds, context.random.next()},
         membership{view.membership},
         watermarks{view.watermarks},
+        peers{view.peers},
+        stalls{context, watermarks, membership},
         clock_watch{context},
-        origin_evictor{context, watermarks, membership},
+        origin_evictor{context, view},
         ownership{context, membership},
-        topology{context, now, watermarks, membership, clock_watch},
-        roster{context, watermarks, membership, dialer, clock_watch},
+        topology{context, now, view, clock_watch},
+        roster{context, view, dialer, clock_watch},
         inflow{context, watermarks, membership},
         freshness{view.freshness} {}
 
   Dialer dialer;
   Membership& membership;
   Watermarks& watermarks;
+  const Peers& peers;
+  Stalls stalls;
   ClockWatch clock_watch;
   OriginEvictor origin_evictor;
   Ownership ownership;

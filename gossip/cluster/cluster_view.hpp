@@ -8,10 +8,13 @@ namespace geolru::gossip {
 
 struct ClusterView {
   explicit ClusterView(Context& context)
-      : membership{context.store.options().max_drift}, freshness{context, watermarks, membership} {}
+      : membership{context.store.options().max_drift},
+        peers{context, watermarks, membership},
+        freshness{context, watermarks, membership, peers} {}
 
   Membership membership;
   Watermarks watermarks;
+  Peers peers;
   Freshness freshness;
 };
 

@@ -7,24 +7,20 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/core/membership.hpp"
-#include "gossip/core/watermarks.hpp"
-#include "gossip/link/context.hpp"
+#include "gossip/liveness/peers.hpp"
 
 namespace geolru::gossip {
 
 class Freshness : Component {
  public:
-  Freshness(Context& context, const Watermarks& watermarks, const Membership& membership)
-      : Component{context}, watermarks_{watermarks}, membership_{membership} {}
+  Freshness(Context& context, const Watermarks& watermarks, const Membership& membership, const Peers& peers)
+      : Component{context}, watermarks_{watermarks}, membership_{membership}, peers_{peers} {}
 
   /// Returns the age of an origin's watermark, or nullopt if this node has none.
   [[nodiscard]] std::optional<Ms> lag_of(Now now, Origin origin) const;
-  /// Returns the time since the origin last sent bytes or its watermark last advanced, whichever is shorter.
-  [[nodiscard]] Ms quiet_for(Now now, Origin origin) const;
   /// Returns how far this node lags behind the writes of each other region. The `age` field leaves out
-  /// members whose watermark has not advanced for `stall_max`, unless that is true of the whole region.
-  [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now, Ms stall_max) const;
+  /// unreachable members, unless that is true of the whole region.
+  [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now, bool of_newest = false) const;
   /// Returns the oldest watermarks of the other members. Ignores a member that has left or was replaced, and
   /// a member whose watermark is at least timing::member_lifetime behind the newest one in its region.
   [[nodiscard]] crdt::AppliedBefore applied_before(Now now) const;
@@ -32,12 +28,6 @@ class Freshness : Component {
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   /// Returns true if this node lags at most a few seconds behind the writes that its live peers can supply.
   [[nodiscard]] bool is_caught_up(Now now) const;
-  /// Returns true if a neighbour that listens is not heard directly, but is not yet unreachable either.
-  [[nodiscard]] bool misses_neighbour(Now now) const;
-  /// Returns the other members that are presumed running. The next engine call invalidates the pointers.
-  [[nodiscard]] std::vector<const Member*> running_members() const;
-  /// Like running_members(), but includes those that have left, unless a newer process has their address.
-  [[nodiscard]] std::vector<const Member*> members_not_replaced() const;
 
   /// Called periodically with the members that timed out without announcing that they left. They may still be
   /// writing behind a partition, so staleness() counts them until they are replaced or their writes expire.
@@ -49,15 +39,11 @@ class Freshness : Component {
   }
 
  private:
-  /// Maps each address to the member that started there most recently.
-  using Holders = std::map<std::string_view, const Member*>;
-
   void note_silent_regions(Now now);
-  [[nodiscard]] Holders address_holders() const;
-  [[nodiscard]] bool was_replaced(const Member& member, const Holders& holders) const;
 
   const Watermarks& watermarks_;
   const Membership& membership_;
+  const Peers& peers_;
   std::vector<Member> lost_;  // Expired members of other regions; at most limits::members_max.
   // The newest watermark of each silent region. It is reported for a day, however short `max_ttl` is.
   AbsentRegions silent_regions_;

@@ -36,11 +36,6 @@ std::uint64_t capacity_of(const crdt::StoreOptions& rules) {
   return rules.capacity_entries * bytes_per_entry;
 }
 
-bool is_live_neighbour(Now now, const Link& link) {
-  return link.is_near() && !link.progress.is_quarantined() &&
-         now.steady - link.activity.heard_at() < timing::suspect_after;
-}
-
 /// Returns this node and its live neighbours, sorted by origin, or nothing if `copies` is 0.
 std::vector<crdt::Owners::Member> Ownership::live_members(Now now, bool with_draining) const {
   std::vector<crdt::Owners::Member> members;
@@ -116,7 +111,7 @@ bool Ownership::has_draining_neighbour() const {
 }
 
 bool Ownership::are_keys_moving(Now now) const {
-  return now.steady - changed_at_ < timing::suspect_after || neighbours_moving_keys() != 0;
+  return now.steady - changed_at_ < timing::takeover_wait || neighbours_moving_keys() != 0;
 }
 
 std::size_t Ownership::neighbours_moving_keys() const {

@@ -7,16 +7,12 @@
 #include <optional>
 #include <vector>
 
-#include "gossip/core/membership.hpp"
-#include "gossip/link/context.hpp"
+#include "gossip/liveness/peers.hpp"
 
 namespace geolru::gossip {
 
 /// Returns a store's capacity in bytes, which is the member's weight in the choice of owners.
 [[nodiscard]] std::uint64_t capacity_of(const crdt::StoreOptions& rules);
-
-/// Returns true if the peer is a neighbour that was heard recently, and whose clock is not wrong.
-[[nodiscard]] bool is_live_neighbour(Now now, const Link& link);
 
 class Ownership : Component {
  public:

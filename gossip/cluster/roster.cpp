@@ -18,9 +18,9 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
       continue;
     }
     if (member.origin == store_.self() || reclaim_address_from(now, member)) continue;
-    const bool is_new = membership_.find(member.origin) == nullptr;
-    if (!membership_.merge(member, store_.clock().now(now.wall))) continue;
-    if (member.left && member.never_wrote) watermarks_.forget(member.origin, member.stamp);
+    const bool is_new = view_.membership.find(member.origin) == nullptr;
+    if (!view_.membership.merge(member, store_.clock().now(now.wall))) continue;
+    if (member.left && member.never_wrote) view_.watermarks.forget(member.origin, member.stamp);
     if (is_new && !member.left) {
       warn_of_similar(now, member, "region", member.region, options_.region);
       if (member.region == options_.region) warn_of_similar(now, member, "zone", member.zone, options_.zone);
@@ -34,7 +34,7 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
   // A peer's new address may change which links seem to use a load balancer, and thus this node's own host.
   if (has_peer_changed) learn_own_host(now);
   // Shrinking scans all members, which is too costly per message. A small excess waits for the gossip round.
-  if (membership_.size() > limits::members_max + limits::members_max / 16) bound_members(now);
+  if (view_.membership.size() > limits::members_max + limits::members_max / 16) bound_members(now);
 }
 
 /// Names are compared byte by byte, so a typo in one node's configuration would split a region or zone in
@@ -52,7 +52,7 @@ void Roster::warn_of_similar(Now now, const Member& member, std::string_view pla
 /// would remove this node's record, so this node ignores it and schedules an early renewal of its own. The
 /// renewals back off, because the other node may be alive and reacting in the same way.
 bool Roster::reclaim_address_from(Now now, const Member& member) {
-  const Member* own = membership_.find(store_.self());
+  const Member* own = view_.membership.find(store_.self());
   const bool is_here = own != nullptr && !own->left && !own->address.empty() &&
                        own->address == member.address && own->name == member.name;
   if (!is_here || member.stamp < own->stamp) return false;
@@ -69,7 +69,7 @@ bool Roster::reclaim_address_from(Now now, const Member& member) {
 
 std::vector<Member> Roster::forget_members(Now now) {
   std::vector<Member> lost;
-  for (Member& gone : membership_.expire(store_.clock().now(now.wall))) {
+  for (Member& gone : view_.membership.expire(store_.clock().now(now.wall))) {
     if (gone.origin == store_.self()) self_due_at_ = now.steady;
     if (gone.left || gone.origin == store_.self()) continue;
     dialer_.note_lost(now.steady, gone.address);
@@ -80,9 +80,9 @@ std::vector<Member> Roster::forget_members(Now now) {
 }
 
 void Roster::bound_members(Now now) {
-  const WallMs recent = store_.clock().now(now.wall) - timing::unreachable_after;
-  const std::size_t dropped = membership_.shrink(limits::members_max, store_.self(), recent,
-                                                 [&](Origin origin) { return watermarks_.of(origin); });
+  const WallMs recent = view_.peers.lost_before(now);
+  const std::size_t dropped = view_.membership.shrink(
+      limits::members_max, store_.self(), recent, [&](Origin origin) { return view_.watermarks.of(origin); });
   if (dropped == 0) return;
   outbox_.log(now, Severity::warning, Topic::members_full, std::string_view{}, "too many members: ", dropped,
               " are forgotten, those that left and those that were silent longest first");
@@ -90,7 +90,7 @@ void Roster::bound_members(Now now) {
 
 void Roster::send_members(Now now, Link& link) {
   if (members_sent_at_[link] && now.steady - *members_sent_at_[link] < options_.gossip_interval) return;
-  const bool is_long = membership_.size() > members_short;
+  const bool is_long = view_.membership.size() > members_short;
   if (is_long && now.steady < next_long_list_) return;
   if (!outbox_.can_send(link, Priority::control)) {
     Outbox::defer(link).members = true;
@@ -98,7 +98,7 @@ void Roster::send_members(Now now, Link& link) {
   }
   members_sent_at_[link] = now.steady;
   if (is_long) next_long_list_ = now.steady + timing::long_list_wait;
-  const auto all = membership_.list();
+  const auto all = view_.membership.list();
   for (std::span<const Member> rest{all}; !rest.empty();) {
     const auto some = rest.first(std::min(rest.size(), limits::members_per_frame));
     rest = rest.subspan(some.size());
@@ -110,7 +110,7 @@ void Roster::learn_targets(Now now, const Member& member) {
   if (member.address.empty() || member.left) return;
   // The member is not dialled if a newer incarnation has taken over its address.
   for (const Origin origin : {store_.self(), dialer_.expected_at(member.address)}) {
-    const Member* other = origin == member.origin ? nullptr : membership_.find(origin);
+    const Member* other = origin == member.origin ? nullptr : view_.membership.find(origin);
     if (other != nullptr && other->address == member.address && other->stamp > member.stamp && !other->left)
       return;
   }
@@ -123,7 +123,7 @@ void Roster::learn_targets(Now now, const Member& member) {
 void Roster::spread_news() {
   std::vector<Member> changed;
   for (const Origin origin : std::exchange(news_, {})) {
-    if (const Member* member = membership_.find(origin)) changed.push_back(*member);
+    if (const Member* member = view_.membership.find(origin)) changed.push_back(*member);
   }
   if (!changed.empty()) broadcast(std::move(changed), Audience::neighbours);
 }
@@ -160,7 +160,7 @@ void Roster::learn_own_host(Now now) {
     outbox_.log(now, Severity::info, Topic::own_address, std::string_view{}, "this node is seen at ",
                 own_host_.get(), ", no longer at ", before);
   }
-  const Member* own = membership_.find(store_.self());
+  const Member* own = view_.membership.find(store_.self());
   write_self(now, own != nullptr && own->left);
 }
 
@@ -179,7 +179,7 @@ void Roster::new_incarnation(Now now) {
 }
 
 void Roster::renew_self_if_due(Now now) {
-  if (now.steady >= self_due_at_ || membership_.find(store_.self()) == nullptr) write_self(now, false);
+  if (now.steady >= self_due_at_ || view_.membership.find(store_.self()) == nullptr) write_self(now, false);
 }
 
 void Roster::write_self(Now now, bool left, bool never_wrote) {
@@ -201,7 +201,7 @@ void Roster::write_self(Now now, bool left, bool never_wrote) {
   if (now.steady >= self_written_at_ + timing::member_rewrite) reclaims_ = 0;
   self_written_at_ = now.steady;
   self_due_at_ = now.steady + timing::member_rewrite;
-  if (membership_.merge(own, store_.clock().now(now.wall))) announce(own);
+  if (view_.membership.merge(own, store_.clock().now(now.wall))) announce(own);
   bound_members(now);
 }
 

@@ -6,24 +6,20 @@
 #include <string>
 
 #include "gossip/cluster/clock_watch.hpp"
+#include "gossip/cluster/cluster_view.hpp"
 #include "gossip/cluster/dialer.hpp"
 #include "gossip/cluster/own_host.hpp"
-#include "gossip/core/membership.hpp"
-#include "gossip/core/watermarks.hpp"
-#include "gossip/link/context.hpp"
 
 namespace geolru::gossip {
 
 class Roster : Component {
  public:
-  Roster(Context& context, Watermarks& watermarks, Membership& membership, Dialer& dialer,
-         const ClockWatch& clock_watch)
+  Roster(Context& context, ClusterView& view, Dialer& dialer, const ClockWatch& clock_watch)
       : Component{context},
-        watermarks_{watermarks},
-        membership_{membership},
+        view_{view},
         dialer_{dialer},
         clock_watch_{clock_watch},
-        own_host_{links_, membership} {}
+        own_host_{links_, view.membership} {}
 
   void new_incarnation(Now now);
   [[nodiscard]] WallMs began() const { return began_; }
@@ -56,8 +52,7 @@ class Roster : Component {
   void broadcast(std::vector<Member> changed, Audience audience);
   void learn_targets(Now now, const Member& member);
 
-  Watermarks& watermarks_;
-  Membership& membership_;
+  ClusterView& view_;
   Dialer& dialer_;
   const ClockWatch& clock_watch_;
   OwnHost own_host_;

@@ -5,17 +5,17 @@
 
 namespace geolru::gossip {
 
-bool Topology::rank_small_cluster() { return membership_.size() <= members_short && rank_members(); }
+bool Topology::rank_small_cluster() { return view_.membership.size() <= members_short && rank_members(); }
 
 bool Topology::rank_members() {
-  return ingresses_.rank(membership_, store_.self(), is_dialable() ? options_.region : std::string{});
+  return ingresses_.rank(view_.membership, store_.self(), is_dialable() ? options_.region : std::string{});
 }
 
 void Topology::on_tick(Now now) {
   // While a large cluster starts, its membership changes constantly, and each new ranking would open links to
   // different relays. So the ranking waits, for a limited time, until the membership stops changing.
-  const bool is_stable = std::exchange(members_hash_, membership_.hash()) == membership_.hash();
-  if (is_stable || membership_.size() <= members_short || now.steady >= next_ranking_) {
+  const bool is_stable = std::exchange(members_hash_, view_.membership.hash()) == view_.membership.hash();
+  if (is_stable || view_.membership.size() <= members_short || now.steady >= next_ranking_) {
     next_ranking_ = now.steady + timing::ranking_wait;
     rank_members();
   }
@@ -30,7 +30,7 @@ void Topology::on_tick(Now now) {
 
 bool Topology::take_review(Now now) {
   // A large cluster recomputes roles at most once a millisecond, since thousands of dials may fail at once.
-  const bool is_too_soon = membership_.size() > members_short && now.steady == reviewed_at_;
+  const bool is_too_soon = view_.membership.size() > members_short && now.steady == reviewed_at_;
   return !is_too_soon && std::exchange(is_review_due_, false);
 }
 
@@ -43,17 +43,16 @@ Role Topology::role_of(const Link& link) const {
   if (ingresses_.is_chosen(link.peer().origin)) return Role::ingress;
   if (link.is_near() && is_dialable()) return Role::member;
   // A peer whose clock was wrong from the start never became a member, so every linked node streams to it.
-  if (link.progress.is_quarantined() && membership_.find(link.peer().origin) == nullptr) return Role::member;
+  if (link.progress.is_quarantined() && view_.membership.find(link.peer().origin) == nullptr)
+    return Role::member;
   // If the peer's region has a dialable member, a relay there serves the peer. Otherwise stream directly.
   return ingresses_.has_candidates(link.peer().region) ? Role::none : Role::member;
 }
 
 Standing Topology::standing(Now now, Origin member) const {
   const Link* link = links_.with(member);
-  if (link == nullptr) {
-    const bool is_gone = watermarks_.stalled_for(member, now.steady) >= timing::unreachable_after;
-    return is_gone ? Standing::gone : Standing::absent;
-  }
+  if (link == nullptr)
+    return view_.peers.state_of(now, member) == PeerState::unreachable ? Standing::gone : Standing::absent;
   if (link->progress.is_quarantined()) return Standing::gone;
   if (now.steady >= link->receipt_overdue_at()) return Standing::linked;
   // A peer does not acknowledge while it is sent a scan of the store, so it is healthy if it keeps reading.
@@ -74,7 +73,7 @@ bool Topology::wants_link_with(const Member& member) const {
   if (member.left) return false;
   if (member.region == options_.region || ingresses_.is_chosen(member.origin)) return true;
   // If no node of this region can be dialled, other regions cannot connect to it, so dial all their members.
-  return !is_dialable() && std::ranges::none_of(membership_.all(), [&](const auto& entry) {
+  return !is_dialable() && std::ranges::none_of(view_.membership.all(), [&](const auto& entry) {
     const Member& other = entry.second;
     return other.region == options_.region && !other.address.empty() && !other.left;
   });

@@ -7,20 +7,16 @@
 #include <string>
 
 #include "gossip/cluster/clock_watch.hpp"
+#include "gossip/cluster/cluster_view.hpp"
 #include "gossip/cluster/ingress.hpp"
-#include "gossip/core/membership.hpp"
-#include "gossip/core/watermarks.hpp"
-#include "gossip/link/context.hpp"
 
 namespace geolru::gossip {
 
 class Topology : Component {
  public:
-  Topology(Context& context, Now now, const Watermarks& watermarks, const Membership& membership,
-           const ClockWatch& clock_watch)
+  Topology(Context& context, Now now, const ClusterView& view, const ClockWatch& clock_watch)
       : Component{context},
-        watermarks_{watermarks},
-        membership_{membership},
+        view_{view},
         clock_watch_{clock_watch},
         next_ranking_{now.steady + timing::ranking_wait} {}
 
@@ -54,8 +50,7 @@ class Topology : Component {
   bool rank_members();
   [[nodiscard]] bool is_dialable() const { return !options_.advertise.empty(); }
 
-  const Watermarks& watermarks_;
-  const Membership& membership_;
+  const ClusterView& view_;
   const ClockWatch& clock_watch_;
   Ingresses ingresses_;
   bool is_review_due_ = false;

@@ -19,9 +19,7 @@ inline constexpr Ms frame_max{60'000};       ///< A link closes after this long 
 inline constexpr Ms unneeded_max{5'000};     ///< A link closes if neither side needs it for this long.
 inline constexpr Ms round_trip_max{60'000};  ///< Measured round trips are capped at this value.
 
-// Liveness. A member becomes suspect, then unreachable, while it sends nothing and its watermark stalls.
-inline constexpr Ms suspect_after{3'000};
-inline constexpr Ms unreachable_after{10'000};
+// Acknowledgements and watermarks.
 /// A peer that relays this node's writes counts as stuck if its acknowledgements lag by this much.
 inline constexpr Ms acknowledged_within{3'000};
 /// Time, on top of the round trip, that a relaying peer has to confirm the bytes that were sent to it. It

@@ -68,7 +68,7 @@ class Watermarks {
   /// Called every round while the origin's stream arrives from another region, however late.
   void note_streamed(Origin origin, SteadyMs now);
   /// Returns the time since the origin's watermark last advanced, or Ms::max() for an unknown origin. A watermark
-  /// that only waits behind a backlog is never stalled for as long as timing::suspect_after.
+  /// that only waits behind a backlog never makes its origin suspect.
   [[nodiscard]] Ms stalled_for(Origin origin, SteadyMs now) const;
 
   [[nodiscard]] std::string_view check() const {

@@ -27,7 +27,7 @@ bool Admission::is_linked(Now now) {
     return (link.roles.peer_role() != Role::none && link.streams.in() != Link::In::live) ||
            (link.roles.role() != Role::none && link.streams.out() != Link::Out::live);
   };
-  return !links_.any_established(lacks_stream) && !election_.misses_neighbour(now);
+  return !links_.any_established(lacks_stream) && !election_.awaits_link(now);
 }
 
 bool Admission::has_neighbours() const {

@@ -11,14 +11,12 @@ namespace {
 /// to take its place.
 constexpr Ms relink_wait{50};
 constexpr Ms stream_check_interval{100};
-/// If this node stalls for at least this long, a neighbour may have taken over its keys, because the silence
-/// that the neighbour sees may have reached timing::suspect_after.
-constexpr Ms stall_min = timing::suspect_after - timing::near_heartbeat_idle - timing::round_interval;
 
 }  // namespace
 
 void Election::update(Now now, const Fitness& fitness) {
-  if (now.steady - std::exchange(updated_at_, now.steady) >= stall_min && !neighbours_.empty()) on_stall(now);
+  if (now.steady - std::exchange(updated_at_, now.steady) >= Stalls::takeover_min && !neighbours_.empty())
+    on_stall(now);
   const bool links_changed =
       links_opened_ != stats_.links_opened || links_established_ != links_.established().size();
   const bool may_end_wait =
@@ -38,7 +36,7 @@ void Election::update(Now now, const Fitness& fitness) {
 void Election::on_stall(Now now) {
   raised_in_ = ++term_;
   granted_ = Rank::none;
-  resuming_until_ = now.steady + timing::suspect_after;
+  resuming_until_ = now.steady + timing::takeover_wait;
   for (auto& [origin, neighbour] : neighbours_) neighbour.awaited_since.reset();
   has_stalled_ = is_due_ = true;
 }
@@ -104,12 +102,12 @@ void Election::review_neighbours(Now now) {
     if (const Link* const link = links_.with(origin)) {
       neighbour.unlinked_since.reset();
       neighbour.is_live = is_live_neighbour(now, *link) || (neighbour.is_live && is_resuming);
-    } else if (has_waited(now, neighbour.unlinked_since, is_resuming ? timing::suspect_after : relink_wait)) {
+    } else if (has_waited(now, neighbour.unlinked_since, is_resuming ? timing::takeover_wait : relink_wait)) {
       each = neighbours_.erase(each);
       continue;
     }
     if (neighbour.pending_since && (cluster_.watermarks.of(origin) >= neighbour.heard.after ||
-                                    has_waited(now, neighbour.pending_since, timing::suspect_after))) {
+                                    has_waited(now, neighbour.pending_since, timing::takeover_wait))) {
       neighbour.rank = neighbour.heard.rank;
       neighbour.yields_to = neighbour.heard.yields_to;
       neighbour.pending_since.reset();
@@ -128,21 +126,17 @@ Rank Election::rank_deserved() const {
   return fitness_.is_warm && !fitness_.is_resyncing && !fitness_.is_draining ? Rank::full : Rank::spare;
 }
 
-bool Election::misses_neighbour(Now now) const {
-  return std::ranges::any_of(cluster_.freshness.running_members(), [&](const Member* member) {
-    if (member->region != options_.region || links_.with(member->origin) != nullptr) return false;
-    if ((member->address.empty() && options_.advertise.empty()) ||
-        cluster_.dialer.has_failed(member->address))
-      return false;
+bool Election::awaits_link(Now now) const {
+  return std::ranges::any_of(cluster_.peers.running_members(), [&](const Member* member) {
+    if (!cluster_.peers.lacks_link(*member) || cluster_.dialer.has_failed(member->address)) return false;
     // Assumes that a member with no watermark yet is running: either it or this node has only just started.
-    return !cluster_.freshness.lag_of(now, member->origin) ||
-           cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
+    return !cluster_.freshness.lag_of(now, member->origin) || cluster_.peers.is_alive(now, member->origin);
   });
 }
 
 /// Returns true if this node has a link with every running neighbour, or has waited long enough for that.
 bool Election::has_met_neighbours(Now now) {
-  return !misses_neighbour(now) || has_waited(now, meeting_since_, timing::suspect_after);
+  return !awaits_link(now) || has_waited(now, meeting_since_, timing::takeover_wait);
 }
 
 bool Election::end_joining() {
@@ -190,7 +184,7 @@ Election::State Election::review_yields(Now now) {
   for (auto& [origin, neighbour] : neighbours_) {
     if (state == State::bystander || !neighbour.is_live || neighbour.yields_to >= raised_in_) {
       neighbour.awaited_since.reset();
-    } else if (!has_waited(now, neighbour.awaited_since, timing::suspect_after)) {
+    } else if (!has_waited(now, neighbour.awaited_since, timing::takeover_wait)) {
       if (state == State::elected) state = State::candidate;
       // This neighbour respects no rank of this node, as after a partition, so it may have decided any key.
       if (neighbour.yields_to == 0 && neighbour.rank != Rank::none) state = State::contested;

@@ -64,7 +64,7 @@ class Election : Component {
   /// Returns true if every live neighbour has acknowledged the term that end_joining() began, or a later one.
   [[nodiscard]] bool have_all_admitted() const;
   /// Returns true if a neighbour is probably running, but has no link with this node.
-  [[nodiscard]] bool misses_neighbour(Now now) const;
+  [[nodiscard]] bool awaits_link(Now now) const;
 
   /// Returns true if this node may execute the key's calls now.
   [[nodiscard]] bool decides(crdt::KeyHash hash) const {

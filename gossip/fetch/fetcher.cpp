@@ -98,8 +98,8 @@ Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash, bool is_ahe
 /// Lets a fetch ask the peers within `radius`. The fetch may end during the call.
 void Fetcher::extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at) {
   if (radius > fetching.radius) {
-    fetching.order =
-        sources_.rank(now, hash, fetching.version, fetching.question.has_trace, doubts_.is_behind(now));
+    fetching.order = sources_.rank(now, hash, fetching.version, fetching.question.has_trace,
+                                   cluster_.stalls.is_behind(now));
     if (fetching.holder != LinkId{})
       fetching.order.insert(fetching.order.begin(), {fetching.holder, within_region});
     fetching.next = 0;
@@ -288,8 +288,8 @@ bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
 
 bool Fetcher::may_lack_news(Now now, crdt::KeyHash hash) {
   if (store_.hides_replicas()) return true;
-  const bool is_behind = doubts_.is_behind(now) || joining_.is_joining(now);
-  if (!is_behind && !doubts_.may_owners_be_silent(now)) return false;
+  const bool is_behind = cluster_.stalls.is_behind(now) || joining_.is_joining(now);
+  if (!is_behind && !cluster_.peers.may_owners_be_silent(now)) return false;
   const std::optional<crdt::Outgoing> held = store_.peek(hash);
   if (held && store_.serves(*held, now.wall)) return false;
   return is_behind || (held ? store_.wanted(hash, now.wall).has_value() : !replica_.gc_horizons().empty());

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "gossip/cluster/cluster_state.hpp"
-#include "gossip/fetch/doubts.hpp"
 #include "gossip/fetch/joining_waits.hpp"
 #include "gossip/fetch/leases.hpp"
 #include "gossip/fetch/probes.hpp"
@@ -32,7 +31,7 @@ class Fetcher : Component {
   using RegionSearched = std::function<void(Now, crdt::KeyHash, bool may_be_held)>;
 
   /// `is_joining` returns Health::joining.
-  Fetcher(Context& context, Replica& replica, const ClusterState& cluster, const Leases& leases,
+  Fetcher(Context& context, Replica& replica, ClusterState& cluster, const Leases& leases,
           Transfers& transfers, Sender& sender, std::function<bool(Now)> is_joining,
           RegionSearched on_region_searched)
       : Component{context},
@@ -41,7 +40,7 @@ class Fetcher : Component {
         transfers_{transfers},
         on_region_searched_{std::move(on_region_searched)},
         sources_{context, replica, cluster, sender},
-        doubts_{context, cluster},
+        cluster_{cluster},
         probes_{context, policy_, sources_},
         joining_{context, replica, cluster.ownership, sources_, std::move(is_joining)} {}
 
@@ -88,7 +87,7 @@ class Fetcher : Component {
     const bool has_stalled = is_round_overdue(now);
     round_at_ = now.steady;
     is_in_step_ = !has_stalled && store_.shares_keys() && replica_.highest_gc_horizon().is_zero() &&
-                  doubts_.is_in_step(now);
+                  cluster_.peers.are_neighbours_in_step(now) && cluster_.freshness.is_caught_up(now);
     probes_.expire(now);
     std::erase_if(denials_, [&](const auto& each) { return now.steady >= each.second.until; });
   }
@@ -98,7 +97,7 @@ class Fetcher : Component {
   /// left to ask. The caller must then have sources() send the requests.
   bool search_region(Now now, crdt::KeyHash hash);
   [[nodiscard]] Sources& sources() { return sources_; }
-  [[nodiscard]] Doubts& doubts() { return doubts_; }
+  [[nodiscard]] bool is_behind(Now now) { return cluster_.stalls.is_behind(now); }
   /// Returns true while this node joins or leaves, and so may have no link to some of its neighbours.
   [[nodiscard]] bool may_lack_links(Now now) const {
     return joining_.is_joining(now) || leases_.is_leaving();
@@ -184,7 +183,7 @@ class Fetcher : Component {
   const RegionSearched on_region_searched_;
   ReachPolicy policy_;
   Sources sources_;
-  Doubts doubts_;
+  ClusterState& cluster_;
   Probes probes_;
   JoiningWaits joining_;
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.

@@ -157,9 +157,8 @@ bool Sources::has_stalled_neighbour(Now now) const {
 }
 
 bool Sources::expects_distant_link(Now now) const {
-  // Allows two periods of `suspect_after`: one until this node gives up on a silent distant peer, and one for
-  // the link to a replacement peer to open.
-  const auto is_recent = [&](SteadyMs heard_at) { return now.steady - heard_at < 2 * timing::suspect_after; };
+  // Once this node has given up on a silent distant peer, the link to a replacement gets as long again to open.
+  const auto is_recent = [&](SteadyMs heard_at) { return now.steady < suspect_at(suspect_at(heard_at)); };
   const auto has_fallen_silent = [&](const Link& link) {
     return !link.is_near() && !is_heard(now, &link) && is_recent(link.activity.heard_at());
   };
@@ -167,8 +166,7 @@ bool Sources::expects_distant_link(Now now) const {
                              links_.any_established(has_fallen_silent);
   return has_lost_link && std::ranges::any_of(membership_.all(), [&](const auto& entry) {
            const auto& [origin, member] = entry;
-           return member.region != options_.region && !member.left &&
-                  freshness_.quiet_for(now, origin) < timing::suspect_after;
+           return member.region != options_.region && !member.left && peers_.is_alive(now, origin);
          });
 }
 

@@ -27,11 +27,6 @@ void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answe
 /// Returns how long a fetch waits for a peer before it also asks the next one.
 [[nodiscard]] Ms hedge_delay(const Link& link);
 
-/// Returns true if `link` is not null, and its peer has not been silent for long enough to be suspected.
-[[nodiscard]] inline bool is_heard(Now now, const Link* link) {
-  return link != nullptr && now.steady - link->activity.heard_at() < timing::suspect_after;
-}
-
 class Sources : Component {
  public:
   Sources(Context& context, Replica& replica, const ClusterState& cluster, Sender& sender)
@@ -39,7 +34,7 @@ class Sources : Component {
         replica_{replica},
         ownership_{cluster.ownership},
         membership_{cluster.membership},
-        freshness_{cluster.freshness},
+        peers_{cluster.peers},
         sender_{sender} {}
 
   /// Returns the peers to ask for a key, best first. `version` is zero for a key without a stub. With
@@ -83,7 +78,7 @@ class Sources : Component {
   Replica& replica_;
   const Ownership& ownership_;
   const Membership& membership_;
-  const Freshness& freshness_;
+  const Peers& peers_;
   Sender& sender_;
   std::map<LinkId, Fetch> unsent_;
   // The last time that data arrived on any link to another region that has since closed.

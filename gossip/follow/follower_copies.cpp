@@ -50,8 +50,7 @@ void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optio
   }
   if (update.watermarks.empty()) return;
   for (const auto& [origin, watermark] : update.watermarks)
-    cluster_.watermarks.advance(origin, watermark, now.steady,
-                                now.wall - watermark.ms() - timing::suspect_after);
+    cluster_.watermarks.advance(origin, watermark, now.steady, now.wall - suspect_at(watermark.ms()));
   const WallMs horizon = now.wall - store_.options().retention();
   cluster_.watermarks.forget_before(horizon);
   std::erase_if(seen_, [&](const auto& row) { return row.second.ms() < horizon; });

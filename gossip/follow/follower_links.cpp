@@ -188,10 +188,9 @@ void FollowerLinks::send_notices(Now now) {
 
 void FollowerLinks::list_members(Now now) {
   std::vector<Member> members;
-  for (const Member* const member : cluster_.freshness.running_members()) {
+  for (const Member* const member : cluster_.peers.running_members()) {
     members.push_back(*member);
-    members.back().serves =
-        member->serves && cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
+    members.back().serves = member->serves && cluster_.peers.is_alive(now, member->origin);
   }
   members.resize(std::min(members.size(), limits::members_max - 1));
   if (const Member* const own = cluster_.membership.find(store_.self()))

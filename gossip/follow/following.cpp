@@ -135,7 +135,7 @@ void Following::lose_member(Now now, const std::string& reason, bool is_goodbye)
 }
 
 SteadyMs Following::overdue_at() const {
-  SteadyMs overdue = heard_at_ + timing::suspect_after;
+  SteadyMs overdue = suspect_at(heard_at_);
   if (state_ == State::attaching) return overdue + 2 * store_.options().max_drift;
   if (part_) overdue = std::min(overdue, std::max(part_->sent_at, heard_at_) + timing::member_wait);
   for (const auto& [number, call] : calls_) {

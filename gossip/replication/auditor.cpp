@@ -56,7 +56,7 @@ std::optional<crdt::AuditRange> Auditor::settled_range(Now now, const Link& link
     for (const auto& [origin, gc_horizon] : *known) range.above = std::max(range.above, gc_horizon);
   }
   for (const auto& [origin, watermark] : watermarks_.all()) {
-    if (!replica_.is_stalled(now, origin)) range.up_to = std::min(range.up_to, watermark);
+    if (!cluster_.peers.is_stalled(now, origin)) range.up_to = std::min(range.up_to, watermark);
   }
   range.up_to = Hlc::at(range.up_to.ms() - timing::audit_settle);
   if (range.up_to <= range.above) return std::nullopt;
@@ -70,14 +70,14 @@ bool Auditor::may_compare(Now now, const crdt::AuditRange& range) {
   const auto forgot = [&](const auto& row) { return row.second > range.above; };
   if (std::ranges::any_of(replica_.gc_horizons(), forgot)) return false;
   return std::ranges::none_of(watermarks_.all(), [&](const auto& row) {
-    return row.second < range.up_to && !replica_.is_stalled(now, row.first);
+    return row.second < range.up_to && !cluster_.peers.is_stalled(now, row.first);
   });
 }
 
 /// The lists of versions are not paced, so they would hold up a backlog or a detour on its line.
 bool Auditor::has_room_for_audit(Now now, const Link& link) const {
-  return link.is_near() ||
-         !(inflow_.awaits_backlog(now) || (inflow_.is_busy(now) && invitations_.needs_detour(now)));
+  return link.is_near() || !(cluster_.inflow.awaits_backlog(now) ||
+                             (cluster_.inflow.is_busy(now) && invitations_.needs_detour(now)));
 }
 
 void Auditor::audit(Now now) {
@@ -200,7 +200,7 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
   // Fetch nothing while a catch-up or a backlog is arriving. The writes that it has yet to deliver would look like a dead
   // node's lost writes, and would be transferred a second time, without rate control.
   const auto sends_catch_up = [&](const Link& each) { return catch_up_client_.is_receiving(each); };
-  if (links_.any_established(sends_catch_up) || inflow_.awaits_backlog(now)) return;
+  if (links_.any_established(sends_catch_up) || cluster_.inflow.awaits_backlog(now)) return;
   Fetch fetch{.whole = true};
   std::uint64_t orphans = 0;
   for (const crdt::Incoming& record : versions.records) {
@@ -208,7 +208,8 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
     const bool is_covered = hlc <= watermarks_.of(origin);
     // A write above this node's watermark is still on its way, unless its origin has died. If the peer's watermark
     // covers the write, a push brings it at the pace of the link.
-    const bool is_orphan = replica_.is_stalled(now, origin) && hlc > link.progress.watermarks().find(origin);
+    const bool is_orphan =
+        cluster_.peers.is_stalled(now, origin) && hlc > link.progress.watermarks().find(origin);
     if ((!is_covered && !is_orphan) || !lacks(now, record.meta)) continue;
     orphans += is_covered ? 0 : 1;
     fetch.wanted.push_back({record.meta.hash, record.meta.version()});

@@ -17,14 +17,13 @@ namespace geolru::gossip {
 
 class Auditor : Component {
  public:
-  Auditor(Context& context, Now now, Digests& digests, Replica& replica, const Watermarks& watermarks,
-          const Inflow& inflow, const CatchUpClient& catch_up_client, const Invitations& invitations,
-          Transfers& transfers)
+  Auditor(Context& context, Now now, Digests& digests, Replica& replica, const ClusterState& cluster,
+          const CatchUpClient& catch_up_client, const Invitations& invitations, Transfers& transfers)
       : Component{context},
         digests_{digests},
         replica_{replica},
-        watermarks_{watermarks},
-        inflow_{inflow},
+        watermarks_{cluster.watermarks},
+        cluster_{cluster},
         catch_up_client_{catch_up_client},
         invitations_{invitations},
         transfers_{transfers},
@@ -89,7 +88,7 @@ class Auditor : Component {
   Digests& digests_;
   Replica& replica_;
   const Watermarks& watermarks_;
-  const Inflow& inflow_;
+  const ClusterState& cluster_;
   const CatchUpClient& catch_up_client_;
   const Invitations& invitations_;
   Transfers& transfers_;

@@ -7,9 +7,6 @@
 namespace geolru::gossip {
 namespace {
 
-/// A disconnected peer is assumed to have the writes of all nodes up to this long before the last stamp that
-/// it acknowledged to this node.
-constexpr Ms acknowledgement_margin = timing::unreachable_after;
 /// Peers download a large value in chunks after they receive its record. If the value is evicted meanwhile,
 /// it stays in memory for between one and two times this duration.
 constexpr Ms large_value_hold{2'000};
@@ -54,7 +51,7 @@ void Backlog::note_strangers(Now now) {
   awaits_diallers_ = is_linked && !links_.any_established(knows_all);
   has_linked_ = has_linked_ || is_linked;
   if (std::exchange(is_linked_, is_linked) && !is_linked && !options_.seeds.empty()) {
-    const Hlc since = Hlc::at(store_.clock().now(now.wall) - acknowledgement_margin);
+    const Hlc since = Hlc::at(store_.clock().now(now.wall) - timing::acknowledgement_margin);
     search_ = {now.steady, search_ ? search_->acknowledged : since};
   }
   if (!search_) return;
@@ -184,7 +181,8 @@ std::optional<Hlc> Backlog::acknowledged_by_absent() const {
   std::optional<Hlc> least;
   if (search_) least = search_->acknowledged;
   const auto include = [&](const Awaited& each) {
-    const Hlc safe = each.is_guessed ? Hlc{} : Hlc::at(each.acknowledged.ms() - acknowledgement_margin);
+    const Hlc safe =
+        each.is_guessed ? Hlc{} : Hlc::at(each.acknowledged.ms() - timing::acknowledgement_margin);
     if (!each.is_linked) least = std::min(least.value_or(safe), safe);
   };
   for (const auto& [origin, neighbour] : neighbours_) include(neighbour);
@@ -214,7 +212,7 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
     if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     // The listener that has acknowledged a write may crash before its detour has passed the write on.
-    if (has_indirect_region_) stamp = std::min(stamp, Hlc::at(now.wall - acknowledgement_margin));
+    if (has_indirect_region_) stamp = std::min(stamp, Hlc::at(now.wall - timing::acknowledgement_margin));
     for (const auto& [peer, lost] : relinking_) {
       if (const Hlc had = crdt::find_stamp(lost.watermarks, origin); !had.is_zero())
         stamp = std::min(stamp, had);
@@ -230,8 +228,9 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
       //
       // The same limit applies when `origin` is the peer itself. Its writes may arrive here by a faster path
       // than its watermark. If this node forgot them at once, the peer would seem to have missed them.
-      const Hlc began =
-          digests_.may_be_restored(*link) ? Hlc{} : Hlc::at(link->peer().began - acknowledgement_margin);
+      const Hlc began = digests_.may_be_restored(*link)
+                            ? Hlc{}
+                            : Hlc::at(link->peer().began - timing::acknowledgement_margin);
       const Hlc implied = std::min(watermark, began);
       const Hlc theirs = std::max(link->progress.watermarks().find(origin), implied);
       stamp = std::min(stamp, theirs);

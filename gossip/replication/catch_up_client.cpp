@@ -350,7 +350,7 @@ Ms CatchUpClient::patience_with(Now now, const Link& forgetful) const {
 bool CatchUpClient::expects_neighbour(Now now, const Link& peer) const {
   return std::ranges::any_of(peer.progress.watermarks().sorted(), [&](const auto& row) {
     const auto& [origin, watermark] = row;
-    if (origin == store_.self() || now.wall - watermark.ms() >= timing::unreachable_after) return false;
+    if (origin == store_.self() || is_lost_after(now.wall - watermark.ms())) return false;
     if (const Link* link = links_.with(origin)) return link->is_near() && !digests_.has_heard(*link);
     const Member* member = membership_.find(origin);
     return member == nullptr || (member->region == options_.region && !member->left);

@@ -143,10 +143,7 @@ bool HandoverReceiver::awaits_share(Now now) const {
 
 /// Returns true if the member is a running neighbour whose link will probably open soon.
 bool HandoverReceiver::awaits_link(Now now, const Member& member) const {
-  if (member.region != options_.region || member.left || member.origin == store_.self()) return false;
-  if (links_.with(member.origin) != nullptr || (member.address.empty() && options_.advertise.empty()))
-    return false;
-  return cluster_.freshness.quiet_for(now, member.origin) < timing::suspect_after &&
+  return cluster_.peers.lacks_link(member) && cluster_.peers.is_alive(now, member.origin) &&
          now.steady - asking_since_.value_or(now.steady) < options_.connect_timeout;
 }
 

@@ -19,8 +19,7 @@ void Invitations::gossip(Now now) {
   if (peers.empty() || (!client_.ever_caught_up() && links_.size() > 1 && is_served)) return;
   Link& link = *peers[random_.below(peers.size())];
   // After a stall of this node or of the line, the streams that wait behind it are not known yet.
-  const bool may_have_backlog =
-      cluster_.inflow.awaits_backlog(now) || now.steady - link.activity.heard_at() >= timing::suspect_after;
+  const bool may_have_backlog = cluster_.inflow.awaits_backlog(now) || !is_heard(now, &link);
   const bool declines =
       client_.wants_no_push(now, link) || (!link.is_near() && (may_have_backlog || has_detour_));
   digests_.send(now, link, declines ? Request::nothing : Request::push);

@@ -30,7 +30,7 @@ bool ProxyReplays::is_scanning(const Link& link) const {
 bool ProxyReplays::is_proxy(Now now) const {
   return std::ranges::none_of(cluster_.membership.all(), [&](const auto& row) {
     const auto& [origin, member] = row;
-    return member.region == options_.region && !member.left && !replica_.is_stalled(now, origin) &&
+    return member.region == options_.region && !member.left && !cluster_.peers.is_stalled(now, origin) &&
            std::pair{member.began, origin} < std::pair{cluster_.roster.began(), store_.self()};
   });
 }
@@ -42,11 +42,12 @@ bool ProxyReplays::is_scan_due(Now now, const Link& link) {
     const auto& [origin, ours] = row;
     Hlc theirs = link.progress.watermarks().find(origin);
     if (replay != nullptr) {
-      if (crdt::find_stamp(replay->current.omitted, origin) > theirs) return replica_.is_stalled(now, origin);
+      if (crdt::find_stamp(replay->current.omitted, origin) > theirs)
+        return cluster_.peers.is_stalled(now, origin);
       theirs = std::max(theirs, crdt::find_stamp(replay->current.promised, origin));
     }
-    return ours > theirs && replica_.is_stalled(now, origin) && !cluster_.watermarks.was_abroad(origin) &&
-           store_.newest(origin) > theirs;
+    return ours > theirs && cluster_.peers.is_stalled(now, origin) &&
+           !cluster_.watermarks.was_abroad(origin) && store_.newest(origin) > theirs;
   });
 }
 
@@ -73,7 +74,7 @@ void ProxyReplays::on_report(Now now, const Link& link) {
 /// After a cut, a running writer of another region seems stalled at first, so this is repeated in every round.
 void ProxyReplays::omit_running(Now now, const Link& link, Position& position) {
   for (const auto& [origin, watermark] : cluster_.watermarks.all()) {
-    if (replica_.is_stalled(now, origin) && origin != link.peer().origin) continue;
+    if (cluster_.peers.is_stalled(now, origin) && origin != link.peer().origin) continue;
     for (crdt::Scan& scan : position.scans)
       crdt::raise_stamp(scan.filter.watermarks, origin, Hlc{~std::uint64_t{0}});
     crdt::raise_stamp(position.omitted, origin, Hlc{});
@@ -140,7 +141,7 @@ bool ProxyReplays::is_left_to_proxy(Now now, const Link& link, Origin writer) co
   return std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
     const auto& [origin, member] = row;
     return origin != writer && (ended == nullptr || member.region == ended->region) &&
-           member.region != link.peer().region && !replica_.is_stalled(now, origin) &&
+           member.region != link.peer().region && !cluster_.peers.is_stalled(now, origin) &&
            (may_begin || lags(origin));
   });
 }

@@ -13,14 +13,12 @@
 #include <optional>
 
 #include "gossip/cluster/cluster_state.hpp"
-#include "gossip/replication/replica.hpp"
 
 namespace geolru::gossip {
 
 class ProxyReplays : Component {
  public:
-  ProxyReplays(Context& context, const ClusterState& cluster, const Replica& replica)
-      : Component{context}, cluster_{cluster}, replica_{replica} {}
+  ProxyReplays(Context& context, const ClusterState& cluster) : Component{context}, cluster_{cluster} {}
 
   /// Returns true if the next step depends on fresh watermarks of the peer.
   [[nodiscard]] bool needs_report(Now now, const Link& link);
@@ -60,7 +58,6 @@ class ProxyReplays : Component {
   void omit_running(Now now, const Link& link, Position& position);
 
   const ClusterState& cluster_;
-  const Replica& replica_;
   std::map<Origin, Replay> replays_;  // By peer. At most limits::catch_ups_kept_max have no link.
 };
 

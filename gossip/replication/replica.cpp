@@ -55,7 +55,7 @@ void Replica::note_expired_at(Now now, Link& link) {
     link.progress.on_expired_up_to(store_.clock().now(now.wall) - store_.options().retention() + shorter_by);
 }
 
-void Replica::on_gossip_round(Now now) {
+void Replica::on_gossip_round(Now now, const Peers& peers) {
   const WallMs forgotten = store_.clock().last().ms() - store_.options().retention();
   const auto has_expired = [&](const auto& row) { return row.second.ms() <= forgotten; };
   std::erase_if(gc_horizons_, has_expired);
@@ -64,12 +64,8 @@ void Replica::on_gossip_round(Now now) {
     if (link.is_established()) note_expired_at(now, link);
   }
   std::erase_if(recent_writers_, [&](Origin origin) {
-    return is_stalled(now, origin) && store_.orphan_summary(origin, watermarks_.of(origin)).empty();
+    return peers.is_stalled(now, origin) && store_.orphan_summary(origin, watermarks_.of(origin)).empty();
   });
-}
-
-bool Replica::is_stalled(Now now, Origin origin) const {
-  return origin != store_.self() && watermarks_.stalled_for(origin, now.steady) >= timing::suspect_after;
 }
 
 Hlc Replica::highest_gc_horizon() {

@@ -35,7 +35,7 @@ class Replica : Component {
   [[nodiscard]] const std::set<Origin>& recent_writers() const { return recent_writers_; }
   /// Drops expired GC horizons. Also removes an origin from recent_writers() if its watermark has stopped
   /// advancing and the store has none of its writes above that watermark.
-  void on_gossip_round(Now now);
+  void on_gossip_round(Now now, const Peers& peers);
   /// A peer with a shorter retention has dropped its watermarks of origins that ended long ago. Without this
   /// call, it would seem to lack their writes, and their GC horizons would stop the stream.
   void note_expired_at(Now now, Link& link);
@@ -49,8 +49,6 @@ class Replica : Component {
   [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons) const {
     return gossip::unsafe_up_to(gc_horizons, watermarks_.all(), store_.self());
   }
-  /// Returns true if another origin's watermark has not advanced for timing::suspect_after.
-  [[nodiscard]] bool is_stalled(Now now, Origin origin) const;
 
   [[nodiscard]] std::string_view check() const {
     if (store_.gc_horizons_revision() != gc_horizons_revision_) return {};

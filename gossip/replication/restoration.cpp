@@ -48,7 +48,7 @@ SavedState Restoration::save(Now now) {
     awaited = awaited_;
     awaited.insert(included_.begin(), included_.end());
   }
-  for (const Member* member : cluster_.freshness.members_not_replaced()) {
+  for (const Member* member : cluster_.peers.members_not_replaced()) {
     const bool has_ended =
         member->left && !member->returns && cluster_.watermarks.of(member->origin) >= member->stamp;
     if (has_ended) {

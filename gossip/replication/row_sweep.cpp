@@ -45,7 +45,7 @@ void RowSweep::watch(Now now) {
   const WallMs time = store_.clock().now(now.wall);
   // A node that has stalled wrote nothing meanwhile. Like one that joins, it has lost no region.
   const bool has_stalled = now.steady - std::exchange(watched_at_, now.steady) > stalled_after;
-  const Members members = cluster_.freshness.running_members();
+  const Members members = cluster_.peers.running_members();
   std::map<std::string_view, WallMs> newest;
   for (const Member* member : members)
     newest[member->region] = std::max(newest[member->region], cluster_.watermarks.of(member->origin).ms());
@@ -90,7 +90,7 @@ RowSweep::Loss RowSweep::note_loss(std::string_view region, WallMs heard, WallMs
     crdt::raise_stamp(known_at_loss_, origin, store_.newest(origin));
     if (member.began > heard) loss.restarted_at = std::min(loss.restarted_at, member.began);
     const WallMs watermark = cluster_.watermarks.of(origin).ms();
-    if (!member.left && heard - watermark <= timing::unreachable_after)
+    if (!member.left && heard - watermark <= timing::acknowledgement_margin)
       loss.since = std::min(loss.since, watermark);
   }
   return loss;

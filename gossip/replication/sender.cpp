@@ -270,8 +270,9 @@ Batch Sender::drain_batch(Now now, Link& link, const crdt::RingCursor& from, con
                   [&](const crdt::Outgoing& each) { return each.meta.stamp.origin == link.peer().origin; });
   }
   for (const crdt::Outgoing& record : records) batch.newest = std::max(batch.newest, record.meta.stamp.hlc);
-  if (link.is_near() && ownership_.owners() && ownership_.is_full() && !ownership_.are_keys_moving(now))
-    batch.leave_out_loads(*ownership_.owners());
+  if (link.is_near() && cluster_.ownership.owners() && cluster_.ownership.is_full() &&
+      !cluster_.ownership.are_keys_moving(now))
+    batch.leave_out_loads(*cluster_.ownership.owners());
   return batch;
 }
 

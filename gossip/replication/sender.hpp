@@ -27,14 +27,12 @@ class Sender : Component {
   Sender(Context& context, ClusterState& cluster, Digests& digests, Replica& replica,
          const Transfers& transfers)
       : Component{context},
+        cluster_{cluster},
         digests_{digests},
         replica_{replica},
         watermarks_{cluster.watermarks},
-        clock_watch_{cluster.clock_watch},
-        ownership_{cluster.ownership},
-        inflow_{cluster.inflow},
         transfers_{transfers},
-        proxy_{context, cluster, replica} {}
+        proxy_{context, cluster} {}
 
   // -- Changes ---------------------------------------------------------------------------------------
 
@@ -191,12 +189,10 @@ class Sender : Component {
   [[nodiscard]] Stamps relayed_watermarks(Now now) const;
   [[nodiscard]] bool hold_back_uncovered(Link& link, Stamps& watermarks);
 
+  ClusterState& cluster_;
   Digests& digests_;
   Replica& replica_;
   Watermarks& watermarks_;
-  const ClockWatch& clock_watch_;
-  Ownership& ownership_;
-  const Inflow& inflow_;
   const Transfers& transfers_;
   ProxyReplays proxy_;
   Hlc last_large_;

@@ -10,7 +10,7 @@ namespace geolru::gossip {
 void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
   // The clock ticks before the ring heads are read, so the heads include every write with an earlier stamp.
   round_.at = store_.clock().tick(now.wall);
-  ownership_.update_fullness();
+  cluster_.ownership.update_fullness();
   round_.watermarks = relayed_watermarks(now);
   store_.read_heads(round_.heads);
   round_.changes = std::accumulate(round_.heads.begin(), round_.heads.end(), std::uint64_t{0});
@@ -44,7 +44,7 @@ void Sender::request_watermark(const Link& link) {
 /// estimate, those states could last long after the clock is fixed.
 void Sender::acknowledge(Now now, Link& link) {
   const bool is_idle = link.roles.role() == Role::none && link.roles.peer_role() == Role::none &&
-                       link.streams.in() == Link::In::unrequested && !clock_watch_.is_wrong() &&
+                       link.streams.in() == Link::In::unrequested && !cluster_.clock_watch.is_wrong() &&
                        !link.progress.is_quarantined();
   if (!link.is_established() || is_idle) return;
   const bool has_news = watermarks_.of(link.peer().origin) > heartbeats_[link].acknowledged;

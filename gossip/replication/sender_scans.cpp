@@ -27,7 +27,7 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
                             const ResumeToken& resume_token, bool continues) {
   CatchUpScan& catch_up = scans_[link];
   const bool is_push = kind == CatchUpKind::push, is_replay = kind == CatchUpKind::replay;
-  if (clock_watch_.is_wrong() || (is_replay && link.roles.role() == Role::none))
+  if (cluster_.clock_watch.is_wrong() || (is_replay && link.roles.role() == Role::none))
     return stop_stream(now, link);
   Outbox::defer(link).catch_up.reset();
   if (!outbox_.can_send(link, Priority::data)) {
@@ -233,7 +233,7 @@ void Sender::continue_detour(Now now, Link& link) {
 PushHistory::Orphans Sender::orphans(Now now) const {
   PushHistory::Orphans all;
   for (const Origin origin : replica_.recent_writers()) {  // Includes origins that never sent a watermark.
-    if (!replica_.is_stalled(now, origin)) continue;
+    if (!cluster_.peers.is_stalled(now, origin)) continue;
     if (const auto summary = store_.orphan_summary(origin, watermarks_.of(origin)); !summary.empty())
       all[origin] = summary;
   }
@@ -271,7 +271,7 @@ bool Sender::is_streamed(Now now, const Link& link, Origin origin) const {
 void Sender::consider_push(Now now, Link& link, Origin wanted) {
   if (wanted != Origin::none) streams_[link].detour_for = wanted;
   const bool is_busy = link.window.unsent() >= limits::link_window_bytes / 2;
-  if (clock_watch_.is_wrong() || link.streams.out() == Link::Out::scanning || is_busy ||
+  if (cluster_.clock_watch.is_wrong() || link.streams.out() == Link::Out::scanning || is_busy ||
       streams_[link].resume_at)
     return;
   if (!takes_push(link) || (has_backlog_for(now, link) && !lacks_writes_of(link, wanted))) return;
@@ -293,10 +293,10 @@ void Sender::consider_push(Now now, Link& link, Origin wanted) {
                                 link.progress.watermarks().floor());
     if (theirs >= ours && !replica_.recent_writers().contains(origin)) continue;
     if (origin == link.peer().origin || is_streamed(now, link, origin)) continue;
-    const bool is_stalled = replica_.is_stalled(now, origin);
+    const bool is_stalled = cluster_.peers.is_stalled(now, origin);
     // Old writes that a push has just brought go on to the neighbours at once, or these would ask abroad too.
-    const bool is_old_news =
-        link.is_near() && sent_at.ms() - ours.ms() > timing::lag_worth_pushing && !inflow_.is_late(origin);
+    const bool is_old_news = link.is_near() && sent_at.ms() - ours.ms() > timing::lag_worth_pushing &&
+                             !cluster_.inflow.is_late(origin);
     const Ms lag = (is_old_news ? sent_at : is_dated ? std::min(ours, sent_at) : ours).ms() - theirs.ms();
     const bool lags =
         is_believed && ours > theirs && (is_stalled || origin == wanted || lag > timing::lag_worth_pushing);
@@ -326,7 +326,7 @@ bool Sender::may_lack_unmarked_orphans(Now now, const Link& link) const {
         origin == store_.self() || links_.with(origin) != nullptr)
       return false;
     const auto summary = store_.orphan_summary(origin, {});
-    return !summary.empty() && now.wall - summary.newest.ms() >= timing::unreachable_after &&
+    return !summary.empty() && is_lost_after(now.wall - summary.newest.ms()) &&
            !pushes_.has_sent(link, origin, summary);
   });
 }

@@ -84,8 +84,7 @@ std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
   const bool is_cut = member != nullptr && topology_.is_cut(member->region);
   if (is_cut || links_.size() >= limits::links_max) return next_multiple(now.steady, timing::dial_again);
   // A member that has just joined has no watermark here yet, so it would be mistaken for a dead one.
-  const bool is_new =
-      member != nullptr && store_.clock().now(now.wall) - member->stamp.ms() < timing::unreachable_after;
+  const bool is_new = member != nullptr && member->stamp.ms() > peers_.lost_before(now);
   // Dial a seed that seems dead even if no link to it is needed, so that a long partition can heal.
   const bool seems_dead = !is_new && topology_.standing(now, due.origin) == Standing::gone;
   // A node without links cannot hear of the successor of a seed that has left, so it dials that seed at once.
@@ -114,7 +113,7 @@ std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
 
 bool Connector::is_presumed_dead(Now now, const Dialer::Due& due) const {
   const Member* member = membership_.find(due.origin);
-  return !due.is_seed && (member == nullptr || origin_evictor_.looks_gone(now, *member));
+  return !due.is_seed && (member == nullptr || peers_.looks_gone(now, *member));
 }
 
 /// Sets the next time to dial a seed that may be a load balancer. The pause grows with the number of members,

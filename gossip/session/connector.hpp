@@ -5,21 +5,20 @@
 #include <optional>
 
 #include "gossip/cluster/dialer.hpp"
-#include "gossip/cluster/origin_evictor.hpp"
 #include "gossip/cluster/topology.hpp"
-#include "gossip/link/context.hpp"
+#include "gossip/liveness/peers.hpp"
 
 namespace geolru::gossip {
 
 class Connector : Component {
  public:
   Connector(Context& context, Now now, const Membership& membership, Dialer& dialer, Topology& topology,
-            const OriginEvictor& origin_evictor)
+            const Peers& peers)
       : Component{context},
         membership_{membership},
         dialer_{dialer},
         topology_{topology},
-        origin_evictor_{origin_evictor},
+        peers_{peers},
         started_at_{now.steady},
         next_shared_{now.steady + timing::shared_dial_first} {}
 
@@ -52,7 +51,7 @@ class Connector : Component {
   const Membership& membership_;
   Dialer& dialer_;
   Topology& topology_;
-  const OriginEvictor& origin_evictor_;
+  const Peers& peers_;
   std::uint64_t addresses_hash_ = 0;  // Hash of the membership at the last forget_addresses().
   SteadyMs next_unknown_seed_{};      // Earliest time to dial another seed that is not a known member.
   SteadyMs started_at_;

@@ -40,7 +40,7 @@ bool Departure::reach_members(Now now) {
     if (origin == store_.self() || member.left || regions_reached.contains(member.region)) continue;
     const Link* const link = links_.with(origin);
     if (link != nullptr ? acknowledged_by(*link) >= last_write_
-                        : member.address.empty() || origin_evictor_.looks_gone(now, member))
+                        : member.address.empty() || peers_.looks_gone(now, member))
       continue;
     has_reached_all = false;
     if (link == nullptr && member.region == options_.region && !options_.advertise.empty())

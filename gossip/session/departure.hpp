@@ -4,16 +4,14 @@
 #pragma once
 
 #include "gossip/cluster/dialer.hpp"
-#include "gossip/cluster/origin_evictor.hpp"
-#include "gossip/link/context.hpp"
+#include "gossip/liveness/peers.hpp"
 
 namespace geolru::gossip {
 
 class Departure : Component {
  public:
-  Departure(Context& context, const Membership& membership, const OriginEvictor& origin_evictor,
-            Dialer& dialer)
-      : Component{context}, membership_{membership}, origin_evictor_{origin_evictor}, dialer_{dialer} {}
+  Departure(Context& context, const Membership& membership, const Peers& peers, Dialer& dialer)
+      : Component{context}, membership_{membership}, peers_{peers}, dialer_{dialer} {}
 
   /// Starts leaving. The node delivers the writes made so far, and gives up after `timeout`.
   void begin(Now now, Ms timeout);
@@ -38,7 +36,7 @@ class Departure : Component {
   void report_unsent(Now now);
 
   const Membership& membership_;
-  const OriginEvictor& origin_evictor_;
+  const Peers& peers_;
   Dialer& dialer_;
   Phase phase_ = Phase::member;
   Hlc last_write_;    // This node's newest write when it began to leave.

@@ -33,7 +33,7 @@ void HealthMonitor::on_dial_failed(Now now, const Address& seed, bool were_crede
 
 Health HealthMonitor::report(Now now) const {
   Health health{.ready = is_ready(now)};
-  health.caught_up = health.ready && freshness_.is_caught_up(now);
+  health.caught_up = health.ready && cluster_.freshness.is_caught_up(now);
   add_link_problems(now, health.problems);
   add_clock_problems(health.problems);
   add_member_problems(now, health.problems);
@@ -61,13 +61,13 @@ void HealthMonitor::add_link_problems(Now now, std::vector<Problem>& problems) c
 }
 
 void HealthMonitor::add_clock_problems(std::vector<Problem>& problems) const {
-  if (clock_watch_.is_wrong()) {
+  if (cluster_.clock_watch.is_wrong()) {
     add_problem(problems, "clock",
                 "this node's clock differs from the median of the cluster by more than half of max_drift, so "
                 "it sends no writes; check the time synchronisation of this host");
-  } else if (clock_watch_.clocks_apart() != 0 && !links_.established().empty()) {
+  } else if (cluster_.clock_watch.clocks_apart() != 0 && !links_.established().empty()) {
     add_problem(
-        problems, "clock", "the clocks of ", clock_watch_.clocks_apart(),
+        problems, "clock", "the clocks of ", cluster_.clock_watch.clocks_apart(),
         " linked nodes differ from this node's by more than max_drift, so writes arrive late; check the time "
         "synchronisation of the hosts");
   }
@@ -75,18 +75,18 @@ void HealthMonitor::add_clock_problems(std::vector<Problem>& problems) const {
 
 void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems) const {
   // Use the smallest lag among a region's members, so that one crashed node does not implicate its region.
-  for (const auto& [region, staleness] : freshness_.staleness(now, Ms{0})) {
-    if (staleness.age < timing::unreachable_after) continue;
+  for (const auto& [region, staleness] : cluster_.freshness.staleness(now, true)) {
+    if (!is_lost_after(staleness.age)) continue;
     add_problem(problems, "region_behind", "the writes of region ", Quoted{region}, " from the last ",
                 staleness.age,
                 " are missing here, so values may be stale; check the network to that region and its nodes");
   }
   // A node that is not ready has not had time to hear from every member.
   if (!is_ready(now)) return;
-  std::vector<const Member*> unreachable = freshness_.running_members();
+  std::vector<const Member*> unreachable = cluster_.peers.running_members();
   std::erase_if(unreachable, [&](const Member* member) {
-    const bool is_new = now.wall - member->began < timing::unreachable_after;
-    return is_new || freshness_.quiet_for(now, member->origin) < timing::unreachable_after;
+    const bool is_new = !is_lost_after(now.wall - member->began);
+    return is_new || cluster_.peers.state_of(now, member->origin) != PeerState::unreachable;
   });
   if (unreachable.empty()) return;
   const Member& first = *unreachable.front();

@@ -7,18 +7,15 @@
 #include <string>
 #include <utility>
 
-#include "gossip/cluster/clock_watch.hpp"
-#include "gossip/cluster/freshness.hpp"
-#include "gossip/link/context.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 
 namespace geolru::gossip {
 
 class HealthMonitor : Component {
  public:
-  HealthMonitor(Context& context, Now now, const ClockWatch& clock_watch, const Freshness& freshness)
+  HealthMonitor(Context& context, Now now, const ClusterState& cluster)
       : Component{context},
-        clock_watch_{clock_watch},
-        freshness_{freshness},
+        cluster_{cluster},
         has_copied_{options_.seeds.empty()},
         is_admitted_{has_copied_},
         served_at_{now.steady},
@@ -78,8 +75,7 @@ class HealthMonitor : Component {
   void add_clock_problems(std::vector<Problem>& problems) const;
   void add_member_problems(Now now, std::vector<Problem>& problems) const;
 
-  const ClockWatch& clock_watch_;
-  const Freshness& freshness_;
+  const ClusterState& cluster_;
   bool has_copied_, is_admitted_;
   bool was_warm_ = false;
   bool is_served_ = false;  // True if some peer streams to this node, or is about to.

@@ -44,7 +44,7 @@ void Sessions::update_roles(Now now) {
     if (link.roles.role() == Role::none) replication_.sender.end_unneeded(now, link);
     drop_if_unneeded(now, link);
   }
-  store_.set_misses_neighbour(options_.copies != 0 && cluster_.freshness.misses_neighbour(now));
+  store_.set_misses_neighbour(options_.copies != 0 && cluster_.peers.misses_neighbour(now));
   cluster_.ownership.update(now);
   replication_.backlog.update_streamed(now);
   cluster_.topology.on_reviewed(now);

@@ -33,10 +33,9 @@ class Sessions : Component {
         leases_{leases},
         fetcher_{fetcher},
         fetch_server_{fetch_server},
-        connector_{
-            context, now, cluster.membership, cluster.dialer, cluster.topology, cluster.origin_evictor},
-        departure_{context, cluster.membership, cluster.origin_evictor, cluster.dialer},
-        health_{context, now, cluster.clock_watch, cluster.freshness} {}
+        connector_{context, now, cluster.membership, cluster.dialer, cluster.topology, cluster.peers},
+        departure_{context, cluster.membership, cluster.peers, cluster.dialer},
+        health_{context, now, cluster} {}
 
   // Handlers of network events. See the methods of the same names in engine.hpp.
   void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,

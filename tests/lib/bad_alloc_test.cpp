@@ -180,12 +180,11 @@ TEST_CASE("bad_alloc: a node ends, and another goes on, though no thread got mem
 
 TEST_CASE("bad_alloc: a replica that failed to copy the floors copies them at the next call", "[memory]") {
   crdt::Store store{{.shards = 1}, crdt::Origin{7}};
-  gossip::Watermarks watermarks;
-  const gossip::Membership membership{500ms};
   gossip::Context context{{}, store};
-  gossip::OriginEvictor room{context, watermarks, membership};
+  gossip::ClusterView view{context};
+  gossip::OriginEvictor room{context, view};
   const gossip::ClockWatch clock_watch{context};
-  gossip::Replica replica{context, watermarks, room, clock_watch};
+  gossip::Replica replica{context, view.watermarks, room, clock_watch};
 
   store.adopt_gc_horizons({{crdt::Origin{1}, store.clock().tick(crdt::WallMs{1'000h})}});
   REQUIRE(throws_when_failing(0, [&] { return replica.gc_horizons().size(); }));

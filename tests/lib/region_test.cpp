@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "gossip/core/timing.hpp"
+#include "gossip/liveness/limits.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 
