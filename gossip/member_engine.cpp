@@ -16,14 +16,13 @@ MemberEngine::MemberEngine(EngineOptions options, crdt::Store& store, Now now)
                      replication_.spare_keeper.schedule();
                      timers_.now(Timer::fetches);  // A fetch may be waiting for the value.
                    }},
-      leases_{*state_, replication_.replica, cluster_.ownership, replication_.transfers, replication_.sender},
+      leases_{*state_, replication_.replica, cluster_, replication_.transfers, replication_.sender},
       fetcher_{*state_,
                replication_.replica,
                cluster_,
                leases_,
                replication_.transfers,
                replication_.sender,
-               [this](Now at) { return sessions_.is_joining(at); },
                std::bind_front(&FetchServer::on_region_searched, &fetch_server_)},
       sessions_{*state_, now, cluster_, replication_, leases_, fetcher_, fetch_server_},
       incarnation_{*state_, now, cluster_, replication_, sessions_},
@@ -63,7 +62,7 @@ struct MemberEngine::Dispatch {
   void operator()(const Members& members) const { s.cluster_.roster.on_members(now, link, members); }
   void operator()(const Digest& digest) {
     verdict = r.receiver.on_digest(now, link, digest);
-    s.sessions_.health().on_streams_changed(now);
+    s.cluster_.lifecycle.on_streams_changed(now);
   }
   void operator()(const ReceivedRecords& records) {
     verdict = r.receiver.on_records(now, link, records);
@@ -188,8 +187,8 @@ void MemberEngine::settle(Now now) {
   clear_log_.log_news(now);
   deciding_.settle(now);
   serving_.settle(now);
-  if (!leave_by_ || !followers_.empty() || sessions_.departure().has_begun()) return;
-  sessions_.leave(now, *leave_by_ - now.steady);
+  if (!cluster_.lifecycle.is_dismissing() || !followers_.empty() || cluster_.lifecycle.is_leaving()) return;
+  sessions_.leave(now, leave_by_ - now.steady);
   // Tells the neighbours that this node has stopped deciding, before any goodbye is sent.
   deciding_.settle(now);
   timers_.now(Timer::pump);
@@ -296,7 +295,7 @@ void MemberEngine::on_gossip_round(Now now) {
   }
   sessions_.connector().forget_addresses(now);
   replication_.replica.on_gossip_round(now, cluster_.peers);
-  if (!sessions_.departure().has_begun()) cluster_.roster.renew_self_if_due(now);
+  if (!cluster_.lifecycle.is_leaving()) cluster_.roster.renew_self_if_due(now);
   links_.forget_before(horizon);
   if (store_.options().replicated)
     reserve_watch_.on_tick(now, is_ready(now), replication_.backlog.is_peer_absent());
@@ -308,7 +307,7 @@ SteadyMs MemberEngine::deadline() const {
   if (outbox_.has_for_followers() || store_.follower_rows().has_notices()) return SteadyMs{};
   // The round timer mainly serves links, so it does not wake a node that has none.
   const SteadyMs next = links_.empty() ? timers_.next_but(Timer::round) : timers_.next();
-  const SteadyMs dial = sessions_.departure().is_closing() ? SteadyMs::max() : cluster_.dialer.deadline();
+  const SteadyMs dial = cluster_.lifecycle.is_closing() ? SteadyMs::max() : cluster_.dialer.deadline();
   return std::min({next, outbox_.log_due(), dial});
 }
 
@@ -366,9 +365,10 @@ void MemberEngine::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const Load
 }
 
 void MemberEngine::leave(Now now, Ms timeout) {
-  if (leave_by_) return;
+  if (cluster_.lifecycle.is_dismissing()) return;
   leave_by_ = now.steady + timeout;
-  followers_.stop_serving();
+  cluster_.lifecycle.begin_dismissing();
+  timers_.now(Timer::followers);
   settle(now);
   wake(now);
 }

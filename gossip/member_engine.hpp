@@ -54,14 +54,14 @@ class MemberEngine final : public Engine, Component {
   void drain(Now now) override { replication_.handover_sender.drain(now); }
   bool is_drained() const override { return replication_.handover_sender.is_drained(); }
   void leave(Now now, Ms timeout) override;
-  bool gone() const override { return sessions_.departure().is_closing() && links_.empty(); }
+  bool gone() const override { return cluster_.lifecycle.is_closing() && links_.empty(); }
   SavedState save(Now now) override;
   void cut(Now now, const std::set<std::string>& regions) override;
 
   std::vector<MemberView> members(Now now) const override;
   Health health(Now now) const override;
-  bool is_ready(Now now) const override { return sessions_.health().is_ready(now); }
-  bool is_joining(Now now) const override { return sessions_.is_joining(now); }
+  bool is_ready(Now now) const override { return cluster_.lifecycle.is_ready(now); }
+  bool is_joining(Now now) const override { return cluster_.lifecycle.is_joining(now); }
   Hlc withheld_up_to() const override { return replication_.restoration.withheld_up_to(); }
   Acknowledged acknowledged(const Stamp& write) const override {
     return deciding_.waiters().acknowledged(write);
@@ -108,8 +108,7 @@ class MemberEngine final : public Engine, Component {
   ReadReports read_reports_{*state_, cluster_.ownership, fetcher_};
   FollowerLinks followers_{*state_, cluster_, replication_, sessions_};
   Serving serving_;
-  // Set by leave(). The member first dismisses its followers, and departs once they have gone.
-  std::optional<SteadyMs> leave_by_;
+  SteadyMs leave_by_{};
 };
 
 }  // namespace geolru::gossip

@@ -8,6 +8,7 @@
 #include "gossip/cluster/ownership.hpp"
 #include "gossip/cluster/roster.hpp"
 #include "gossip/cluster/topology.hpp"
+#include "gossip/liveness/lifecycle.hpp"
 #include "gossip/liveness/stalls.hpp"
 
 namespace geolru::gossip {
@@ -19,6 +20,7 @@ struct ClusterState {
         watermarks{view.watermarks},
         peers{view.peers},
         stalls{context, watermarks, membership},
+        lifecycle{context, now},
         clock_watch{context},
         origin_evictor{context, view},
         ownership{context, membership},
@@ -32,6 +34,7 @@ struct ClusterState {
   Watermarks& watermarks;
   const Peers& peers;
   Stalls stalls;
+  Lifecycle lifecycle;
   ClockWatch clock_watch;
   OriginEvictor origin_evictor;
   Ownership ownership;

@@ -24,13 +24,14 @@ void Deciding::on_message(Now now, Link& link, const Candidacy& candidacy) {
 }
 
 void Deciding::update_election(Now now) {
-  election_.update(now, {.is_copying = election_.is_copying() && sessions_.is_copying(now),
+  cluster_.lifecycle.end_waits(now);
+  election_.update(now, {.is_copying = cluster_.lifecycle.awaits_copy(),
                          .has_caught_up = replication_.catch_up_client.ever_caught_up(),
-                         .is_warm = sessions_.health().was_warm(),
+                         .is_warm = cluster_.lifecycle.is_warm(),
                          .is_resyncing = replication_.catch_up_client.resync().is_running(),
                          .is_draining = cluster_.ownership.is_draining(),
                          .is_quarantined = replication_.replica.is_quarantined(),
-                         .is_leaving = sessions_.departure().has_begun()});
+                         .is_leaving = cluster_.lifecycle.is_leaving()});
   if (election_.take_stalled()) calls_.on_stall(now);
 }
 

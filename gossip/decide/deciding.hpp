@@ -4,20 +4,21 @@
 
 #include "gossip/decide/calls.hpp"
 #include "gossip/elect/admission.hpp"
+#include "gossip/session/sessions.hpp"
 
 namespace geolru::gossip {
 
 class Deciding : Component {
  public:
-  Deciding(Context& context, const ClusterState& cluster, Replication& replication, Fetcher& fetcher,
+  Deciding(Context& context, ClusterState& cluster, Replication& replication, Fetcher& fetcher,
            Sessions& sessions)
       : Component{context},
         cluster_{cluster},
         replication_{replication},
         sessions_{sessions},
         election_{context, cluster},
-        admission_{context, cluster, replication.catch_up_client, sessions, election_},
-        confirmations_{context, election_, admission_},
+        admission_{context, cluster, replication.catch_up_client, election_},
+        confirmations_{context, election_, cluster.lifecycle},
         waiters_{context, cluster, replication, confirmations_},
         decider_{context, replication.replica, replication.transfers, fetcher, election_, waiters_},
         calls_{context, replication.replica, replication.sender, fetcher, election_, decider_, waiters_} {}
@@ -52,7 +53,7 @@ class Deciding : Component {
   void update_election(Now now);
   void update_admission(Now now);
 
-  const ClusterState& cluster_;
+  ClusterState& cluster_;
   Replication& replication_;
   Sessions& sessions_;
   Election election_;

@@ -5,18 +5,17 @@
 namespace geolru::gossip {
 
 bool Admission::update(Now now) {
-  is_joining_ = is_joining_ && sessions_.is_joining(now);
-  if (is_admitted_) return false;
-  const bool is_ready = sessions_.health().is_ready(now);
+  Lifecycle& lifecycle = cluster_.lifecycle;
+  if (lifecycle.is_admitted()) return false;
+  const bool is_ready = lifecycle.is_ready(now), is_joining = lifecycle.awaits_joining();
   const bool may_count = catch_up_client_.ever_caught_up() && is_linked(now);
-  const bool has_announced = (may_count || is_ready || !is_joining_) && election_.end_joining();
-  is_admitted_ = is_ready || (may_count && election_.have_all_admitted());
-  if (is_admitted_) sessions_.health().on_admitted();
+  const bool has_announced = (may_count || is_ready || !is_joining) && election_.end_joining();
+  if (is_ready || (may_count && election_.have_all_admitted())) lifecycle.become_admitted();
   // A node that leaves before its admission goes on hiding, since its neighbours still do not wait for it.
-  const bool hides = store_.hides_replicas() ? is_joining_ || sessions_.departure().has_begun()
-                                             : is_joining_ && has_neighbours();
-  store_.hide_replicas(hides && !is_admitted_);
-  return has_announced || is_admitted_;
+  const bool hides =
+      store_.hides_replicas() ? is_joining || lifecycle.is_leaving() : is_joining && has_neighbours();
+  store_.hide_replicas(hides && !lifecycle.is_admitted());
+  return has_announced || lifecycle.is_admitted();
 }
 
 /// Returns true if this node has a link with every running neighbour, and the streams that it exchanges with

@@ -16,34 +16,25 @@
 #pragma once
 
 #include "gossip/elect/election.hpp"
-#include "gossip/session/sessions.hpp"
+#include "gossip/replication/catch_up_client.hpp"
 
 namespace geolru::gossip {
 
 class Admission : Component {
  public:
-  Admission(Context& context, const ClusterState& cluster, const CatchUpClient& catch_up_client,
-            Sessions& sessions, Election& election)
-      : Component{context},
-        cluster_{cluster},
-        catch_up_client_{catch_up_client},
-        sessions_{sessions},
-        election_{election} {}
+  Admission(Context& context, ClusterState& cluster, const CatchUpClient& catch_up_client, Election& election)
+      : Component{context}, cluster_{cluster}, catch_up_client_{catch_up_client}, election_{election} {}
 
   /// Called after every engine input. Returns true if this node has just reached step 2 or 3 of admission.
   bool update(Now now);
-  /// Returns true while this node is joining (Health::joining). Once false, the result stays false.
-  [[nodiscard]] bool is_joining() const { return is_joining_; }
 
  private:
   [[nodiscard]] bool is_linked(Now now);
   [[nodiscard]] bool has_neighbours() const;
 
-  const ClusterState& cluster_;
+  ClusterState& cluster_;
   const CatchUpClient& catch_up_client_;
-  Sessions& sessions_;
   Election& election_;
-  bool is_joining_ = true, is_admitted_ = false;
 };
 
 }  // namespace geolru::gossip

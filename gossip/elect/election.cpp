@@ -66,7 +66,6 @@ Link* Election::decider_of(crdt::KeyHash hash) const {
 
 void Election::review(Now now) {
   timers_.stop(Timer::election);
-  has_copied_ = has_copied_ || !fitness_.is_copying;
   if (std::exchange(origin_, store_.self()) != store_.self()) {
     rank_ = granted_ = Rank::none;
     last_decision_ = {};
@@ -117,7 +116,7 @@ void Election::review_neighbours(Now now) {
 }
 
 Rank Election::rank_deserved() const {
-  if (!has_copied_ || joined_in_ == 0) return Rank::none;
+  if (fitness_.is_copying || joined_in_ == 0) return Rank::none;
   // A node without neighbours is the only candidate, whatever its state. But one that leaves has lost them by
   // closing its links.
   if (neighbours_.empty()) return fitness_.is_leaving ? rank_ : Rank::full;

@@ -72,7 +72,6 @@ class Election : Component {
   }
   /// Returns the link to the neighbour that should get the key's calls now, or null if there is none.
   [[nodiscard]] Link* decider_of(crdt::KeyHash hash) const;
-  [[nodiscard]] bool is_copying() const { return !has_copied_; }
   /// Returns false once the neighbour has been silent for so long that other nodes decide its keys.
   [[nodiscard]] bool is_live(const Link& link) const;
   /// Returns true, once per stall, if this node has stalled for so long that other nodes may decide its keys.
@@ -120,7 +119,6 @@ class Election : Component {
 
   const ClusterState& cluster_;
   Fitness fitness_;
-  bool has_copied_ = false;
   Origin origin_ = Origin::none;  // This node's origin at the last review.
   Rank rank_ = Rank::none;        // The rank that this node announces.
   Rank granted_ = Rank::none;     // The rank to which all neighbours have yielded. It never exceeds `rank_`.

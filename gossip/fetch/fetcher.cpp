@@ -288,7 +288,7 @@ bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
 
 bool Fetcher::may_lack_news(Now now, crdt::KeyHash hash) {
   if (store_.hides_replicas()) return true;
-  const bool is_behind = cluster_.stalls.is_behind(now) || joining_.is_joining(now);
+  const bool is_behind = cluster_.stalls.is_behind(now) || cluster_.lifecycle.is_joining(now);
   if (!is_behind && !cluster_.peers.may_owners_be_silent(now)) return false;
   const std::optional<crdt::Outgoing> held = store_.peek(hash);
   if (held && store_.serves(*held, now.wall)) return false;
@@ -383,7 +383,7 @@ void Fetcher::on_tick(Now now) {
 }
 
 void Fetcher::on_joining_tick(Now now) {
-  const bool has_joined = !joining_.is_joining(now) && !store_.hides_replicas();
+  const bool has_joined = !cluster_.lifecycle.is_joining(now) && !store_.hides_replicas();
   for (const Waiter& waiter :
        joining_.take_due(now, [&](crdt::KeyHash hash) { return fetching_.contains(hash); }))
     has_joined&& now.steady < waiter.give_up_at ? serve(now, waiter) : release(now, waiter, false);

@@ -30,10 +30,8 @@ class Fetcher : Component {
   /// responsive one has not answered.
   using RegionSearched = std::function<void(Now, crdt::KeyHash, bool may_be_held)>;
 
-  /// `is_joining` returns Health::joining.
   Fetcher(Context& context, Replica& replica, ClusterState& cluster, const Leases& leases,
-          Transfers& transfers, Sender& sender, std::function<bool(Now)> is_joining,
-          RegionSearched on_region_searched)
+          Transfers& transfers, Sender& sender, RegionSearched on_region_searched)
       : Component{context},
         replica_{replica},
         leases_{leases},
@@ -42,7 +40,7 @@ class Fetcher : Component {
         sources_{context, replica, cluster, sender},
         cluster_{cluster},
         probes_{context, policy_, sources_},
-        joining_{context, replica, cluster.ownership, sources_, std::move(is_joining)} {}
+        joining_{context, replica, cluster, sources_} {}
 
   /// See Engine::fetch().
   void fetch(Now now, std::span<const FetchRequest> requests);
@@ -100,7 +98,7 @@ class Fetcher : Component {
   [[nodiscard]] bool is_behind(Now now) { return cluster_.stalls.is_behind(now); }
   /// Returns true while this node joins or leaves, and so may have no link to some of its neighbours.
   [[nodiscard]] bool may_lack_links(Now now) const {
-    return joining_.is_joining(now) || leases_.is_leaving();
+    return cluster_.lifecycle.is_joining(now) || cluster_.lifecycle.is_leaving();
   }
 
  private:

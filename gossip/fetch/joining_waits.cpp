@@ -26,8 +26,8 @@ const Link* JoiningWaits::voucher_of(Now now, crdt::KeyHash hash) const {
   const auto may_vouch = [&](const Link* link) {
     return link != nullptr && link->roles.is_warm() && is_live_neighbour(now, *link);
   };
-  if (ownership_.owners() != nullptr) {
-    for (const Link* owner : ownership_.owners_by_rank(hash)) {
+  if (cluster_.ownership.owners() != nullptr) {
+    for (const Link* owner : cluster_.ownership.owners_by_rank(hash)) {
       if (may_vouch(owner)) return owner;
     }
   }

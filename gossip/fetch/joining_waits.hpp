@@ -26,17 +26,12 @@ struct FetchWaiter {
 
 class JoiningWaits : Component {
  public:
-  JoiningWaits(Context& context, Replica& replica, const Ownership& ownership, Sources& sources,
-               std::function<bool(Now)> is_joining)
-      : Component{context},
-        replica_{replica},
-        ownership_{ownership},
-        sources_{sources},
-        is_joining_{std::move(is_joining)} {}
+  JoiningWaits(Context& context, Replica& replica, const ClusterState& cluster, Sources& sources)
+      : Component{context}, replica_{replica}, cluster_{cluster}, sources_{sources} {}
 
-  [[nodiscard]] bool is_joining(Now now) const { return is_joining_(now); }
   [[nodiscard]] bool may_wait(Now now, const FetchWaiter& waiter) const {
-    return now.steady < waiter.give_up_at && early_.size() < limits::fetches_max && is_joining(now);
+    return now.steady < waiter.give_up_at && early_.size() < limits::fetches_max &&
+           cluster_.lifecycle.is_joining(now);
   }
   /// No neighbour is asked for a key while it `is_fetched`, because the two answers could not be told apart.
   void add(Now now, const FetchWaiter& waiter, bool is_fetched);
@@ -64,9 +59,8 @@ class JoiningWaits : Component {
   [[nodiscard]] const Link* voucher_of(Now now, crdt::KeyHash hash) const;
 
   Replica& replica_;
-  const Ownership& ownership_;
+  const ClusterState& cluster_;
   Sources& sources_;
-  const std::function<bool(Now)> is_joining_;
   std::map<std::uint64_t, Early> early_;  // By sequence number. Invariant: at most limits::fetches_max.
   std::uint64_t last_early_ = 0;
   // The unanswered requests to each neighbour, oldest first. Invariant: at most limits::fetches_max per link.

@@ -25,21 +25,14 @@ namespace geolru::gossip {
 
 class Leases : Component {
  public:
-  Leases(Context& context, Replica& replica, const Ownership& ownership, const Transfers& transfers,
+  Leases(Context& context, Replica& replica, const ClusterState& cluster, const Transfers& transfers,
          Sender& sender)
-      : Component{context},
-        replica_{replica},
-        ownership_{ownership},
-        transfers_{transfers},
-        sender_{sender} {}
+      : Component{context}, replica_{replica}, cluster_{cluster}, transfers_{transfers}, sender_{sender} {}
 
   void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken);
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Tells `owner` that this node's lease has ended, after a full send window had delayed that message.
   void send_deferred_end(Now now, crdt::KeyHash hash, Link& owner);
-  /// Called when this node leaves the cluster. From then on, its callers load without asking for a lease.
-  void stop_claiming() { is_leaving_ = true; }
-  [[nodiscard]] bool is_leaving() const { return is_leaving_; }
   /// Returns the owner that was last asked for the lease of a key, or an id that no link has.
   [[nodiscard]] LinkId last_owner(crdt::KeyHash hash) const {
     const auto it = claiming_.find(hash);
@@ -157,10 +150,9 @@ class Leases : Component {
   void answer(Now now, LinkId who, Claim message);
 
   Replica& replica_;
-  const Ownership& ownership_;
+  const ClusterState& cluster_;
   const Transfers& transfers_;
   Sender& sender_;
-  bool is_leaving_ = false;
   Ticket last_ticket_ = 0;
   std::uint64_t last_lease_ = 0;
   // Invariant: at most limits::claims_max keys, each with at most as many waiters.

@@ -20,9 +20,9 @@ Claimed answer_by_result(crdt::KeyHash hash, const LoadResult& result) {
 void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) {
   const auto it = claiming_.find(hash);
   const bool is_first = it == claiming_.end();
-  const bool shares = (ownership_.has_ranking() || options_.serves_followers) &&
+  const bool shares = (cluster_.ownership.has_ranking() || options_.serves_followers) &&
                       options_.load_wait != Ms::zero() && options_.fetch_timeout != Ms::zero() &&
-                      !replica_.is_quarantined() && !is_leaving_;
+                      !replica_.is_quarantined() && !cluster_.lifecycle.is_leaving();
   // The local application makes only one claim per running load, and so do all followers together. A second
   // claim from the side that holds the lease therefore means that a write has made the running load stale.
   // The new caller then loads without a lease instead of waiting.
@@ -37,8 +37,8 @@ void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) 
   try {
     claim.waiters.push_back({id, ++last_ticket_, now.steady + options_.load_wait, reports_taken});
     if (claim.has_lease()) return report_taken(hash, claim);
-    if (is_first && ownership_.has_ranking()) {
-      for (const Link* link : ownership_.owners_by_rank(hash))
+    if (is_first && cluster_.ownership.has_ranking()) {
+      for (const Link* link : cluster_.ownership.owners_by_rank(hash))
         claim.order.push_back(link == nullptr ? this_node : link->id);
     } else if (is_first) {
       // No other member is ranked, so this node grants the lease itself. The lease then only keeps this node

@@ -22,8 +22,9 @@ auto holder_of(const FollowerLinks::Follower& follower) {
 }  // namespace
 
 bool FollowerLinks::serves(Now now) const {
-  return options_.serves_followers && !is_leaving_ && !replication_.replica.is_quarantined() &&
-         !store_.hides_replicas() && !sessions_.is_joining(now);
+  return options_.serves_followers && !cluster_.lifecycle.is_dismissing() &&
+         !replication_.replica.is_quarantined() && !store_.hides_replicas() &&
+         !cluster_.lifecycle.is_joining(now);
 }
 
 void FollowerLinks::adopt(Now now, Link& link) {
@@ -235,7 +236,8 @@ void FollowerLinks::on_tick(Now now) {
   if (wants_reads) turnover_ = held.live + held.evictions;
   const bool may_serve = serves(now);
   for (auto& [link, follower] : followers_) {
-    if (!may_serve && (follower.phase != Phase::greeted || is_leaving_)) dismiss(now, follower);
+    if (!may_serve && (follower.phase != Phase::greeted || cluster_.lifecycle.is_dismissing()))
+      dismiss(now, follower);
     review(now, follower, wants_reads);
   }
 }
@@ -272,7 +274,7 @@ void FollowerLinks::review(Now now, Follower& follower, bool wants_reads) {
     transmit(now, follower, Goodbye{.reason = "it leaves", .leaving = follower.writes == 0});
     follower.phase = std::max(follower.phase, Phase::parted);
     follower.dismissed_at = now.steady;
-  } else if (follower.phase == Phase::parted && is_leaving_ &&
+  } else if (follower.phase == Phase::parted && cluster_.lifecycle.is_dismissing() &&
              now.steady - follower.dismissed_at >= dismissal_wait / 2) {
     close(now, follower, {});
   }

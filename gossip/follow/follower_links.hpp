@@ -61,10 +61,6 @@ class FollowerLinks : Component {
   /// Closes a link at once. Unless `reason` is empty, first sends it to the follower in a goodbye.
   void close(Now now, Follower& follower, const std::string& reason);
   [[nodiscard]] std::vector<LinkId> take_closed();
-  void stop_serving() {
-    is_leaving_ = true;
-    timers_.now(Timer::followers);
-  }
 
   /// Subscribes the follower to the key's next change. Returns the key's record, which includes the value
   /// only if the value may be served.
@@ -109,7 +105,7 @@ class FollowerLinks : Component {
   // of that sum measures how many entries have been added since.
   std::uint64_t turnover_ = 0;
   Origin origin_ = store_.self();
-  bool is_leaving_ = false, is_barrier_due_ = false;
+  bool is_barrier_due_ = false;
 };
 
 }  // namespace geolru::gossip

@@ -13,7 +13,7 @@ constexpr Ms witness_news_min{1'000};
 
 }  // namespace
 
-Restoration::Restoration(Context& context, Now now, const ClusterState& cluster)
+Restoration::Restoration(Context& context, Now now, ClusterState& cluster)
     : Component{context}, cluster_{cluster}, started_{now} {
   const std::optional<SavedState>& saved = options_.restart.restored;
   if (!saved || !store_.options().replicated) return;
@@ -22,6 +22,7 @@ Restoration::Restoration(Context& context, Now now, const ClusterState& cluster)
   included_.insert(saved->included.begin(), saved->included.end());
   inherited_ = saved->included;
   store_.withhold_up_to(saved->closed);
+  cluster_.lifecycle.set_withholding(withholds());
   on_tick(now);
 }
 
@@ -121,6 +122,7 @@ void Restoration::give_up_some(Now now) {
 }
 
 void Restoration::start_from_nothing() {
+  cluster_.lifecycle.set_withholding(false);
   unconfirmed_.reset();
   timers_.stop(Timer::restoration);
   witness_since_.reset();
@@ -133,6 +135,7 @@ void Restoration::release_above(Hlc withheld) {
   if (withheld >= unconfirmed_->withheld_up_to) return;
   store_.withhold_up_to(withheld);
   unconfirmed_->withheld_up_to = withheld;
+  cluster_.lifecycle.set_withholding(withholds());
   was_released_ = true;
 }
 

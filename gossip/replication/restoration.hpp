@@ -35,7 +35,7 @@ class Restoration : Component {
     Testimony testimony;
   };
 
-  Restoration(Context& context, Now now, const ClusterState& cluster);
+  Restoration(Context& context, Now now, ClusterState& cluster);
 
   /// Returns true while the store withholds restored values.
   [[nodiscard]] bool withholds() const { return !withheld_up_to().is_zero(); }
@@ -96,7 +96,7 @@ class Restoration : Component {
   void give_up_some(Now now);
   void release_above(Hlc withheld);
 
-  const ClusterState& cluster_;
+  ClusterState& cluster_;
   const Now started_;
   std::optional<Unconfirmed> unconfirmed_;
   std::optional<SteadyMs> witness_since_;  // Reaches back before a restart only once the node is confirmed.

@@ -103,8 +103,6 @@ class Sender : Component {
   void begin_round(Now now, bool answer, Audience audience = Audience::all, Hlc awaited = {});
   /// Makes the next round send this link a watermark, even if nothing has changed.
   void request_watermark(const Link& link);
-  /// Called when this node starts to leave. Every later round sends a heartbeat that asks for an answer.
-  void leave() { is_leaving_ = true; }
   void send_heartbeat(Now now, Link& link, Heartbeat heartbeat);
   /// Called when a digest has brought the peer's current watermarks.
   void on_report(Now now, Link& link);
@@ -196,7 +194,6 @@ class Sender : Component {
   const Transfers& transfers_;
   ProxyReplays proxy_;
   Hlc last_large_;
-  bool is_leaving_ = false;
   Round round_;
   std::vector<Batch> batches_;        // Encoded during the current pump_all(), for reuse by other links.
   std::vector<std::uint64_t> heads_;  // The head of each change ring when pump_all() began.

@@ -90,7 +90,8 @@ void Sender::update_early(Now now, Link& link) {
   if (!is_late) stream.live_at = now.steady;
   if (!is_late && !is_live) skip_changes(link);
   if (is_late && is_live && !stream.sends_early) restart_early(link, stream.cursor.next);
-  stream.sends_early = is_late && (is_leaving_ || now.steady - stream.live_at >= timing::round_interval);
+  stream.sends_early =
+      is_late && (cluster_.lifecycle.is_leaving() || now.steady - stream.live_at >= timing::round_interval);
   pump_due_ = pump_due_ || stream.sends_early;
 }
 

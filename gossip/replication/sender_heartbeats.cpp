@@ -8,6 +8,7 @@
 namespace geolru::gossip {
 
 void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
+  answer = answer || cluster_.lifecycle.is_leaving();
   // The clock ticks before the ring heads are read, so the heads include every write with an earlier stamp.
   round_.at = store_.clock().tick(now.wall);
   cluster_.ownership.update_fullness();
@@ -26,8 +27,8 @@ void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
     const bool has_news = round_.changes != heartbeats_[link].sent_changes;
     const Ms idle_max = link.is_near() ? timing::near_heartbeat_idle : timing::remote_heartbeat_idle;
     const bool is_time = now.steady - heartbeats_[link].sent_at >= idle_max;
-    heartbeats_[link].answer_due = heartbeats_[link].answer_due || answer || is_leaving_;
-    if (answer || has_news || is_time || is_leaving_) {
+    heartbeats_[link].answer_due = heartbeats_[link].answer_due || answer;
+    if (answer || has_news || is_time) {
       heartbeats_[link].round_due = pump_due_ = true;
       heartbeats_[link].sent_changes = round_.changes;
     }

@@ -213,7 +213,7 @@ void Sender::finish_scan(Now now, Link& link) {
   stream.covered = std::max(stream.covered, crdt::find_stamp(scans_[link].promised, store_.self()));
   if (scans_[link].kind == CatchUpKind::push) pushes_.on_scanned(link, stream.cursor.next);
   Heartbeat end{.complete = true, .resync = resyncing, .gc_horizons = missed};
-  end.answer = scans_[link].kind == CatchUpKind::push || is_leaving_;
+  end.answer = scans_[link].kind == CatchUpKind::push || cluster_.lifecycle.is_leaving();
   heartbeat_in_turn(now, link, std::move(end));
   if (scans_[link].kind == CatchUpKind::push) continue_detour(now, link);
 }

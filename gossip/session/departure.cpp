@@ -6,13 +6,13 @@
 namespace geolru::gossip {
 
 void Departure::begin(Now now, Ms timeout) {
-  phase_ = Phase::delivering;
+  cluster_.lifecycle.begin_leaving();
   last_write_ = store_.newest(store_.self());
   timers_.set(Timer::departure, now.steady + timeout);
 }
 
 void Departure::check_delivery(Now now, bool is_handing_over) {
-  if (phase_ != Phase::delivering) return;
+  if (!cluster_.lifecycle.is_leaving() || cluster_.lifecycle.is_closing()) return;
   for (const auto& [origin, link] : links_.established())
     acknowledged_ = std::max(acknowledged_, acknowledged_by(*link));
   // A node that has never connected knows no members to wait for. If it has seeds, it must still wait until
@@ -24,7 +24,7 @@ void Departure::check_delivery(Now now, bool is_handing_over) {
   }
   if (is_handing_over && !timers_.is_due(Timer::departure, now.steady)) return;
   timers_.stop(Timer::departure);
-  phase_ = Phase::closing;
+  cluster_.lifecycle.begin_closing();
 }
 
 /// Returns true if this node's last write was acknowledged by every live member, or by the relay for that
@@ -36,15 +36,15 @@ bool Departure::reach_members(Now now) {
       regions_reached.insert(link->peer().region);
   }
   bool has_reached_all = true;
-  for (const auto& [origin, member] : membership_.all()) {
+  for (const auto& [origin, member] : cluster_.membership.all()) {
     if (origin == store_.self() || member.left || regions_reached.contains(member.region)) continue;
     const Link* const link = links_.with(origin);
     if (link != nullptr ? acknowledged_by(*link) >= last_write_
-                        : member.address.empty() || peers_.looks_gone(now, member))
+                        : member.address.empty() || cluster_.peers.looks_gone(now, member))
       continue;
     has_reached_all = false;
     if (link == nullptr && member.region == options_.region && !options_.advertise.empty())
-      dialer_.dial_soon(now.steady, member.address);
+      cluster_.dialer.dial_soon(now.steady, member.address);
   }
   return has_reached_all;
 }

@@ -3,15 +3,13 @@
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include "gossip/cluster/dialer.hpp"
-#include "gossip/liveness/peers.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 
 namespace geolru::gossip {
 
 class Departure : Component {
  public:
-  Departure(Context& context, const Membership& membership, const Peers& peers, Dialer& dialer)
-      : Component{context}, membership_{membership}, peers_{peers}, dialer_{dialer} {}
+  Departure(Context& context, ClusterState& cluster) : Component{context}, cluster_{cluster} {}
 
   /// Starts leaving. The node delivers the writes made so far, and gives up after `timeout`.
   void begin(Now now, Ms timeout);
@@ -22,23 +20,14 @@ class Departure : Component {
   void on_link_closed(const Link& link) { acknowledged_ = std::max(acknowledged_, acknowledged_by(link)); }
   void on_new_origin() { acknowledged_ = last_write_ = {}; }
 
-  [[nodiscard]] bool has_begun() const { return phase_ != Phase::member; }
-  /// Returns true in the last phase of leaving: no link is opened, and each closes once its data is sent.
-  [[nodiscard]] bool is_closing() const { return phase_ == Phase::closing; }
-
  private:
-  enum class Phase : std::uint8_t { member, delivering, closing };
-
   [[nodiscard]] Hlc acknowledged_by(const Link& link) const {
     return link.progress.watermarks().find(store_.self());
   }
   [[nodiscard]] bool reach_members(Now now);
   void report_unsent(Now now);
 
-  const Membership& membership_;
-  const Peers& peers_;
-  Dialer& dialer_;
-  Phase phase_ = Phase::member;
+  ClusterState& cluster_;
   Hlc last_write_;    // This node's newest write when it began to leave.
   Hlc acknowledged_;  // The stamp up to which some peer has acknowledged this node's writes.
 };

@@ -15,14 +15,6 @@ void add_problem(std::vector<Problem>& problems, const char* code, const Parts&.
 
 }  // namespace
 
-void HealthMonitor::on_streams_changed(Now now) {
-  has_copied_ = has_copied(now);
-  if (has_copied_) return;
-  const bool is_served =
-      links_.any_established([](const Link& link) { return link.roles.peer_role() != Role::none; });
-  if (std::exchange(is_served_, is_served)) served_at_ = now.steady;
-}
-
 void HealthMonitor::on_dial_failed(Now now, const Address& seed, bool were_credentials_refused) {
   if (were_credentials_refused) {
     tls_refusal_ = {seed, now.steady};
@@ -32,7 +24,7 @@ void HealthMonitor::on_dial_failed(Now now, const Address& seed, bool were_crede
 }
 
 Health HealthMonitor::report(Now now) const {
-  Health health{.ready = is_ready(now)};
+  Health health{.ready = cluster_.lifecycle.is_ready(now)};
   health.caught_up = health.ready && cluster_.freshness.is_caught_up(now);
   add_link_problems(now, health.problems);
   add_clock_problems(health.problems);
@@ -82,7 +74,7 @@ void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems)
                 " are missing here, so values may be stale; check the network to that region and its nodes");
   }
   // A node that is not ready has not had time to hear from every member.
-  if (!is_ready(now)) return;
+  if (!cluster_.lifecycle.is_ready(now)) return;
   std::vector<const Member*> unreachable = cluster_.peers.running_members();
   std::erase_if(unreachable, [&](const Member* member) {
     const bool is_new = !is_lost_after(now.wall - member->began);

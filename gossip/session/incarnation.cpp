@@ -100,7 +100,7 @@ void Incarnation::on_clock_step(Now now, const ClockStep& step) {
   ++stats_.clock_steps_followed;
   check_own_clock(now);
   // The jump of the clock may have made this node's membership record expire, so renew the record.
-  cluster_.roster.write_self(now, sessions_.departure().has_begun());
+  cluster_.roster.write_self(now, cluster_.lifecycle.is_leaving());
 }
 
 void Incarnation::log_start(Now now) {

@@ -5,20 +5,22 @@ namespace geolru::gossip {
 
 void Sessions::settle(Now now) {
   // A leaving node has little time to deliver its last writes, so it chooses its relays immediately.
-  if (departure_.has_begun() && cluster_.topology.rank_small_cluster()) cluster_.topology.schedule_review();
-  if (cluster_.topology.take_review(now) && !departure_.is_closing()) update_roles(now);
-  if (!departure_.has_begun()) replication_.catch_up_client.request_if_due(now);
-  if (replication_.catch_up_client.ever_caught_up()) health_.on_caught_up();
+  if (cluster_.lifecycle.is_leaving() && cluster_.topology.rank_small_cluster())
+    cluster_.topology.schedule_review();
+  if (cluster_.topology.take_review(now) && !cluster_.lifecycle.is_closing()) update_roles(now);
+  if (!cluster_.lifecycle.is_leaving()) replication_.catch_up_client.request_if_due(now);
+  if (replication_.catch_up_client.ever_caught_up()) cluster_.lifecycle.become_copied();
   if (replication_.sender.relay_if_due(now)) replication_.backlog.release_streamed(now);
   replication_.handover_sender.pump_if_due(now);
   replication_.handover_receiver.pump_if_due(now);
   replication_.spare_keeper.answer_if_due();
   note_warmth(now);
-  if (departure_.has_begun()) finish_leaving(now);
+  if (cluster_.lifecycle.is_leaving()) finish_leaving(now);
 }
 
 bool Sessions::is_warm(Now now) const {
-  return health_.was_warm() || (health_.is_ready(now) && !replication_.handover_receiver.awaits_share(now));
+  return cluster_.lifecycle.is_warm() ||
+         (cluster_.lifecycle.is_ready(now) && !replication_.handover_receiver.awaits_share(now));
 }
 
 void Sessions::update_roles(Now now) {

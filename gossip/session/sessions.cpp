@@ -11,13 +11,13 @@ void Sessions::on_resolved(Now now, const std::string& name, const std::vector<A
                 " does not resolve, will retry: ", problem);
     if (is_seed) health_.on_seed_failed(Words{"seed ", name, " does not resolve: ", problem});
   }
-  health_.on_resolved(name);
+  cluster_.lifecycle.on_resolved(name);
   cluster_.dialer.resolved(now.steady, name, addresses);
   dial(now);
 }
 
 void Sessions::dial(Now now) {
-  if (!departure_.is_closing()) connector_.dial(now);
+  if (!cluster_.lifecycle.is_closing()) connector_.dial(now);
 }
 
 void Sessions::on_connected(Now now, Link& link) {
@@ -28,7 +28,7 @@ void Sessions::on_connected(Now now, Link& link) {
 
 LinkId Sessions::on_accepted(Now now, const Address& remote) {
   const LinkId id = links_.next_id();
-  if (!departure_.is_closing()) {
+  if (!cluster_.lifecycle.is_closing()) {
     if (Link* surplus = connector_.link_to_drop(remote))
       disconnect(now, *surplus, "there are too many connections, and most are of its host");
     if (Link* oldest = connector_.handshake_to_drop(now, remote)) close_link(now, *oldest);
@@ -53,7 +53,7 @@ void Sessions::on_disconnected(Now now, Link& link, const std::string& reason) {
 
 void Sessions::log_no_connection(Now now, const Link& link, const std::string& reason) {
   const std::string seed = cluster_.dialer.seed_of(link.id);
-  if (departure_.is_closing() || seed.empty()) {
+  if (cluster_.lifecycle.is_closing() || seed.empty()) {
     return outbox_.log(now, Severity::debug, Topic::dial_failed, link, "no connection with ", name_of(link),
                        ": ", reason);
   }
@@ -154,15 +154,13 @@ void Sessions::forget_link(Now now, Link& link, Ended ended) {
                            now.steady);
   departure_.on_link_closed(link);
   links_.erase(link.id);
-  health_.on_streams_changed(now);
+  cluster_.lifecycle.on_streams_changed(now);
   cluster_.topology.schedule_review();
 }
 
 void Sessions::leave(Now now, Ms timeout) {
   departure_.begin(now, timeout * 9 / 10);  // The last tenth of the timeout is left for sending goodbyes.
   replication_.auditor.stop();
-  leases_.stop_claiming();
-  replication_.sender.leave();
   replication_.handover_sender.drain(now);
   cluster_.roster.write_self(now, true);
   replication_.sender.begin_round(now, false);
@@ -170,7 +168,7 @@ void Sessions::leave(Now now, Ms timeout) {
 
 void Sessions::finish_leaving(Now now) {
   departure_.check_delivery(now, !replication_.handover_sender.is_drained());
-  if (!departure_.is_closing()) return;
+  if (!cluster_.lifecycle.is_closing()) return;
   const auto is_busy = [&](const Link* link) {
     return link->is_established() &&
            (replication_.sender.is_draining(*link) || link->activity.is_serving_chunks(now.steady));

@@ -34,8 +34,8 @@ class Sessions : Component {
         fetcher_{fetcher},
         fetch_server_{fetch_server},
         connector_{context, now, cluster.membership, cluster.dialer, cluster.topology, cluster.peers},
-        departure_{context, cluster.membership, cluster.peers, cluster.dialer},
-        health_{context, now, cluster} {}
+        departure_{context, cluster},
+        health_{context, cluster} {}
 
   // Handlers of network events. See the methods of the same names in engine.hpp.
   void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
@@ -62,14 +62,7 @@ class Sessions : Component {
   /// Returns Health::warm, which stays true once it has been true.
   [[nodiscard]] bool is_warm(Now now) const;
   void note_warmth(Now now) {
-    if (!health_.was_warm() && is_warm(now)) health_.on_warm();
-  }
-  /// Returns Health::joining.
-  [[nodiscard]] bool is_joining(Now now) const {
-    return !departure_.has_begun() && health_.is_joining(now, replication_.restoration.withholds());
-  }
-  [[nodiscard]] bool is_copying(Now now) const {
-    return !departure_.has_begun() && health_.is_copying(now, replication_.restoration.withholds());
+    if (is_warm(now)) cluster_.lifecycle.become_warm();
   }
 
   /// Logs `reason` and closes the link. If the link is established, sends the reason in a goodbye first.
@@ -83,8 +76,6 @@ class Sessions : Component {
 
   [[nodiscard]] Connector& connector() { return connector_; }
   [[nodiscard]] Departure& departure() { return departure_; }
-  [[nodiscard]] const Departure& departure() const { return departure_; }
-  [[nodiscard]] HealthMonitor& health() { return health_; }
   [[nodiscard]] const HealthMonitor& health() const { return health_; }
 
  private:

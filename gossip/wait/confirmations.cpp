@@ -20,7 +20,7 @@ bool Confirmations::is_awaited(const Link& link, Hlc write, LinkId asker) const 
 std::optional<bool> Confirmations::result_of(Hlc write, LinkId asker, bool is_overdue) {
   // While this node is joining, it may not know all its neighbours, so the confirmation waits. Once one such
   // wait has timed out, confirmations stop waiting for the join to end, and report a skipped neighbour.
-  bool has_skipped = admission_.is_joining();
+  bool has_skipped = lifecycle_.awaits_joining();
   if (has_skipped && !has_missed_joining_ && !is_overdue) return std::nullopt;
   has_missed_joining_ = has_missed_joining_ || has_skipped;
   for (const auto& [origin, link] : links_.established()) {

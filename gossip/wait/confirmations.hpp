@@ -8,7 +8,7 @@
 #include <array>
 #include <optional>
 
-#include "gossip/elect/admission.hpp"
+#include "gossip/elect/election.hpp"
 
 namespace geolru::gossip {
 
@@ -21,8 +21,8 @@ inline constexpr unsigned rounds_when_late = 3;
 
 class Confirmations : Component {
  public:
-  Confirmations(Context& context, Election& election, const Admission& admission)
-      : Component{context}, election_{election}, admission_{admission} {}
+  Confirmations(Context& context, Election& election, const Lifecycle& lifecycle)
+      : Component{context}, election_{election}, lifecycle_{lifecycle} {}
 
   /// Returns true if all neighbours and their followers have applied `write`, false if the confirmation ends
   /// without one of them, and nullopt if it must keep waiting. `asker` is the link of the neighbour that
@@ -43,7 +43,7 @@ class Confirmations : Component {
   [[nodiscard]] bool is_awaited(const Link& link, Hlc write, LinkId asker) const;
 
   Election& election_;
-  const Admission& admission_;
+  const Lifecycle& lifecycle_;
   PerLink<Hlc> missed_{links_};  // The last write that the neighbour did not acknowledge in time.
   PerLink<Lateness> lateness_{links_};
   bool has_missed_joining_ = false;

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/replication/replication.hpp"
 #include "gossip/wait/confirmations.hpp"
 
 namespace geolru::gossip {
