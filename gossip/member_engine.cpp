@@ -211,8 +211,8 @@ void MemberEngine::receive(Now now, LinkId from, std::span<const std::byte> payl
 
 void MemberEngine::wake(Now now) {
   Replication& r = replication_;
+  cluster_.stalls.observe(now);
   incarnation_.check_own_clock(now);
-  cluster_.stalls.note_awake(now);
   const auto is_due = [&](Timer timer) { return timers_.is_due(timer, now.steady); };
   if (is_due(Timer::pump)) {
     timers_.stop(Timer::pump);

@@ -15,8 +15,8 @@ constexpr Ms stream_check_interval{100};
 }  // namespace
 
 void Election::update(Now now, const Fitness& fitness) {
-  if (now.steady - std::exchange(updated_at_, now.steady) >= Stalls::takeover_min && !neighbours_.empty())
-    on_stall(now);
+  const SteadyMs stalled_at = cluster_.stalls.last(now, Stalls::keys).from;
+  if (std::exchange(stalled_at_, stalled_at) != stalled_at && !neighbours_.empty()) on_stall(now);
   const bool links_changed =
       links_opened_ != stats_.links_opened || links_established_ != links_.established().size();
   const bool may_end_wait =

@@ -134,7 +134,7 @@ class Election : Component {
   // neighbour that gets a call. `acting_` assumes `granted_`, and selects the calls that this node executes.
   std::optional<crdt::Owners> announced_, acting_;
 
-  SteadyMs updated_at_{};
+  SteadyMs stalled_at_ = SteadyMs::min();  // The start of the last stall that was handled.
   // Until this time, silent neighbours stay live, because this node's own stall may explain their silence.
   SteadyMs resuming_until_{};
   bool is_due_ = true, has_stalled_ = false, has_changed_ = false, is_watermark_due_ = false;

@@ -40,8 +40,8 @@ bool Fetcher::search_region(Now now, crdt::KeyHash hash) {
 /// Returns true if a neighbour can have the key only from a write that is not confirmed yet. A node that has
 /// forgotten nothing has a record of every other key.
 bool Fetcher::is_known_absent(Now now, crdt::KeyHash hash) {
-  return is_in_step_ && !is_round_overdue(now) && replica_.highest_gc_horizon().is_zero() &&
-         !store_.peek(hash) && !may_lack_news(now, hash);
+  return is_in_step_ && cluster_.stalls.last(now, Stalls::confirmation).until < round_at_ &&
+         replica_.highest_gc_horizon().is_zero() && !store_.peek(hash) && !may_lack_news(now, hash);
 }
 
 /// Makes a local caller wait for the fetch of its key, and starts that fetch if necessary.

@@ -30,7 +30,7 @@ class Fetcher : Component {
   /// responsive one has not answered.
   using RegionSearched = std::function<void(Now, crdt::KeyHash, bool may_be_held)>;
 
-  Fetcher(Context& context, Replica& replica, ClusterState& cluster, const Leases& leases,
+  Fetcher(Context& context, Replica& replica, const ClusterState& cluster, const Leases& leases,
           Transfers& transfers, Sender& sender, RegionSearched on_region_searched)
       : Component{context},
         replica_{replica},
@@ -82,9 +82,8 @@ class Fetcher : Component {
   void on_joining_tick(Now now);
   void on_round(Now now) {
     // The test takes links × members steps, so it is made only while its result can matter.
-    const bool has_stalled = is_round_overdue(now);
     round_at_ = now.steady;
-    is_in_step_ = !has_stalled && store_.shares_keys() && replica_.highest_gc_horizon().is_zero() &&
+    is_in_step_ = store_.shares_keys() && replica_.highest_gc_horizon().is_zero() &&
                   cluster_.peers.are_neighbours_in_step(now) && cluster_.freshness.is_caught_up(now);
     probes_.expire(now);
     std::erase_if(denials_, [&](const auto& each) { return now.steady >= each.second.until; });
@@ -95,7 +94,7 @@ class Fetcher : Component {
   /// left to ask. The caller must then have sources() send the requests.
   bool search_region(Now now, crdt::KeyHash hash);
   [[nodiscard]] Sources& sources() { return sources_; }
-  [[nodiscard]] bool is_behind(Now now) { return cluster_.stalls.is_behind(now); }
+  [[nodiscard]] bool is_behind(Now now) const { return cluster_.stalls.is_behind(now); }
   /// Returns true while this node joins or leaves, and so may have no link to some of its neighbours.
   [[nodiscard]] bool may_lack_links(Now now) const {
     return cluster_.lifecycle.is_joining(now) || cluster_.lifecycle.is_leaving();
@@ -149,11 +148,6 @@ class Fetcher : Component {
 
   void serve(Now now, Waiter waiter);
   [[nodiscard]] bool is_known_absent(Now now, crdt::KeyHash hash);
-  /// Returns true if this node has stalled. Confirmations may have skipped it, and their writes are still
-  /// unread.
-  [[nodiscard]] bool is_round_overdue(Now now) const {
-    return now.steady - round_at_ > timing::round_interval * 5 / 4;
-  }
   [[nodiscard]] Fetching* find_or_add(Now now, crdt::KeyHash hash, bool is_ahead = false);
   void adopt_denials(Now now, crdt::KeyHash hash, Fetching& fetching);
   void extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at);
@@ -181,7 +175,7 @@ class Fetcher : Component {
   const RegionSearched on_region_searched_;
   ReachPolicy policy_;
   Sources sources_;
-  ClusterState& cluster_;
+  const ClusterState& cluster_;
   Probes probes_;
   JoiningWaits joining_;
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.

@@ -1,5 +1,5 @@
-// gossip/liveness/stalls.hpp – notices that this node has stood still.
-// Not thread-safe: the engine serialises all calls.
+// gossip/liveness/stalls.hpp – notices that this node has stood still. A stall is the time by which the engine has
+// missed the deadline of its periodic timers, so sleep is none. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include "gossip/liveness/peers.hpp"
@@ -8,23 +8,34 @@ namespace geolru::gossip {
 
 class Stalls : Component {
  public:
+  /// What a stall may have cost, from the shortest to the longest.
+  enum Cost : std::uint8_t {
+    confirmation,  ///< A confirmed write may have skipped this node, and be still unread.
+    heartbeats,    ///< The neighbours seem late.
+    regions,       ///< Other regions seem absent.
+    keys,          ///< The neighbours may have taken over this node's keys.
+  };
+  struct Stall {
+    SteadyMs from = SteadyMs::min(), until = SteadyMs::min();
+    WallMs until_wall{};
+  };
+
   Stalls(Context& context, const Watermarks& watermarks, const Membership& membership)
       : Component{context}, watermarks_{watermarks}, membership_{membership} {}
 
-  /// After a stall of this length, a neighbour may have taken over this node's keys.
-  static constexpr Ms takeover_min =
-      timing::suspect_after - timing::near_heartbeat_idle - timing::round_interval;
-
-  /// Called whenever the engine wakes. A long gap between two calls means that this node has stalled.
-  void note_awake(Now now);
+  /// Called before the timers run, and before a link opens or closes.
+  void observe(Now now);
+  /// Returns the last stall that may have had this cost. A stall lasts until the overdue timer has run.
+  [[nodiscard]] Stall last(Now now, Cost cost) const;
   /// Returns true if this node has just stalled, and has yet to receive what a neighbour wrote meanwhile.
-  [[nodiscard]] bool is_behind(Now now);
+  [[nodiscard]] bool is_behind(Now now) const;
 
  private:
   const Watermarks& watermarks_;
   const Membership& membership_;
-  SteadyMs awake_at_ = SteadyMs::max(), resumed_at_ = SteadyMs::min();
-  WallMs stalled_from_{}, stalled_until_{};
+  std::array<Stall, keys + 1> last_;
+  SteadyMs
+      unlinked_at_{};  // When this node last had no link, and so had not asked to be woken for its rounds.
 };
 
 }  // namespace geolru::gossip

@@ -7,8 +7,6 @@ namespace geolru::gossip {
 namespace {
 
 constexpr Ms watch_interval{250};
-/// A longer gap between two ticks means that this node has stalled.
-constexpr Ms stalled_after = crdt::write_late_after / 2;
 /// Unless it is cut off, a new member is heard of within this time.
 constexpr Ms heard_of_within{1'000};
 /// A scan spreads the erases of a whole store over this time, but makes at least 100 in a second.
@@ -44,7 +42,8 @@ void RowSweep::on_tick(Now now) {
 void RowSweep::watch(Now now) {
   const WallMs time = store_.clock().now(now.wall);
   // A node that has stalled wrote nothing meanwhile. Like one that joins, it has lost no region.
-  const bool has_stalled = now.steady - std::exchange(watched_at_, now.steady) > stalled_after;
+  const bool has_stalled =
+      cluster_.stalls.last(now, Stalls::regions).until > std::exchange(watched_at_, now.steady);
   const Members members = cluster_.peers.running_members();
   std::map<std::string_view, WallMs> newest;
   for (const Member* member : members)

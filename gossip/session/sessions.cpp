@@ -17,6 +17,7 @@ void Sessions::on_resolved(Now now, const std::string& name, const std::vector<A
 }
 
 void Sessions::dial(Now now) {
+  cluster_.stalls.observe(now);
   if (!cluster_.lifecycle.is_closing()) connector_.dial(now);
 }
 
@@ -27,6 +28,7 @@ void Sessions::on_connected(Now now, Link& link) {
 }
 
 LinkId Sessions::on_accepted(Now now, const Address& remote) {
+  cluster_.stalls.observe(now);
   const LinkId id = links_.next_id();
   if (!cluster_.lifecycle.is_closing()) {
     if (Link* surplus = connector_.link_to_drop(remote))
@@ -138,6 +140,7 @@ void Sessions::close_link(Now now, Link& link, Ended ended) {
 }
 
 void Sessions::forget_link(Now now, Link& link, Ended ended) {
+  cluster_.stalls.observe(now);
   replication_.sender.forget(link);
   replication_.backlog.on_link_lost(now, link);
   fetcher_.forget(link);
