@@ -56,6 +56,7 @@ engine_sources = files(
   'fetch/fetch_server.cpp',
   'fetch/fetcher.cpp',
   'fetch/fetcher_ahead.cpp',
+  'fetch/fetcher_verdict.cpp',
   'fetch/joining_waits.cpp',
   'fetch/key_lister.cpp',
   'fetch/leases_claimed.cpp',

@@ -37,20 +37,13 @@ bool Fetcher::search_region(Now now, crdt::KeyHash hash) {
   return running->second.is_for_peer = true;
 }
 
-/// Returns true if a neighbour can have the key only from a write that is not confirmed yet. A node that has
-/// forgotten nothing has a record of every other key.
-bool Fetcher::is_known_absent(Now now, crdt::KeyHash hash) {
-  return is_in_step_ && cluster_.stalls.last(now, Stalls::confirmation).until < round_at_ &&
-         replica_.highest_gc_horizon().is_zero() && !store_.peek(hash) && !may_lack_news(now, hash);
-}
-
 /// Makes a local caller wait for the fetch of its key, and starts that fetch if necessary.
 void Fetcher::serve(Now now, Waiter waiter) {
   const FetchRequest& request = waiter.request;
   if (store_.hides_replicas() && !request.is_for_call) return release(now, waiter, false);
   // A load has claimed the key, and the owner would have answered that with a value.
   const bool has_claimed = request.purpose == FetchRequest::Purpose::load && options_.load_wait != Ms::zero();
-  if ((has_claimed || request.expects_confirmed) && is_known_absent(now, request.hash)) {
+  if ((has_claimed || request.expects_confirmed) && locate(now, request.hash) == Whereabouts::absent) {
     if (request.purpose != FetchRequest::Purpose::background)
       output(request, {.hash = request.hash, .found = false});
     return;
@@ -212,7 +205,8 @@ void Fetcher::end_region_search(Now now, crdt::KeyHash hash, Fetching& fetching)
   const std::optional<crdt::Version> lacked = store_.wanted(hash, now.wall);
   on_region_searched_(
       now, hash,
-      lacked && (may_lack_links(now) || has_open_source(now, hash, fetching, within_region, *lacked)));
+      lacked && (may_lack_links(now) ||
+                 locate_in_sources(now, hash, fetching, within_region, *lacked) == Whereabouts::elsewhere));
 }
 
 bool Fetcher::is_chasing(Now now, crdt::KeyHash hash) const {
@@ -266,64 +260,12 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   end_region_search(now, hash, fetching);
 }
 
-/// Returns true if a peer may still hold the key's value, so that the value must not be reported as lost. For
-/// a key that is known to have a value, there are two main cases: a responsive peer has not yet denied
-/// holding the value, or the caller waits for other regions while the link to those regions is being
-/// replaced. `fetching` is null if no fetch ran for this caller.
-bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
-  const crdt::KeyHash hash = waiter.request.hash;
-  const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
-  if (!wanted || options_.fetch_timeout == Ms::zero()) return false;
-  if (fetching == nullptr) return *wanted != crdt::Version{};
-  if (*wanted > fetching->version || fetching->is_announced || is_heard(now, transfers_.source_of(hash)))
-    return true;
-  if (*wanted == crdt::Version{} && !fetching->question.has_stub()) return false;
-  if (has_open_source(now, hash, *fetching, waiter.radius, *wanted)) return true;
-  const auto is_distant_denial = [&](const Fetching::Attempt& attempt) {
-    return attempt.source.distance != within_region && attempt.answered && links_.find(attempt.source.link);
-  };
-  return waiter.radius == Ms::max() && std::ranges::none_of(fetching->attempts, is_distant_denial) &&
-         sources_.expects_distant_link(now);
-}
-
-bool Fetcher::may_lack_news(Now now, crdt::KeyHash hash) {
-  if (store_.hides_replicas()) return true;
-  const bool is_behind = cluster_.stalls.is_behind(now) || cluster_.lifecycle.is_joining(now);
-  if (!is_behind && !cluster_.peers.may_owners_be_silent(now)) return false;
-  const std::optional<crdt::Outgoing> held = store_.peek(hash);
-  if (held && store_.serves(*held, now.wall)) return false;
-  return is_behind || (held ? store_.wanted(hash, now.wall).has_value() : !replica_.gc_horizons().empty());
-}
-
-/// Returns true if a miss does not prove the key absent. Unlike may_be_held(), this also counts a silent peer
-/// for as long as it is linked, and holds for keys of which this node has no record.
-bool Fetcher::is_unreachable(Now now, const Waiter& waiter, Fetching* fetching) {
-  const crdt::KeyHash hash = waiter.request.hash;
-  const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
-  if (may_lack_news(now, hash) || (wanted && (fetching == nullptr || may_be_held(now, waiter, fetching))))
-    return true;
-  return wanted && has_open_source(now, hash, *fetching, waiter.radius, *wanted, true);
-}
-
 /// Ends the waits that are over before a prolonged fetch is.
 void Fetcher::release_overdue(Now now, Fetching& fetching) {
   std::erase_if(fetching.waiters, [&](const Waiter& waiter) {
     const bool is_over = now.steady >= waiter.give_up_at;
     is_over ? release(now, waiter, false, &fetching) : timers_.schedule_by(Timer::fetches, waiter.give_up_at);
     return is_over;
-  });
-}
-
-/// Returns true if a responsive peer within `radius` could supply `version` and has not answered this fetch.
-/// With `counts_silent`, any linked peer counts as responsive.
-bool Fetcher::has_open_source(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
-                              crdt::Version version, bool counts_silent) {
-  return std::ranges::any_of(fetching.order, [&](const Source& source) {
-    const Link* const link = links_.find(source.link);
-    if (source.distance > radius || link == nullptr || !(counts_silent || is_heard(now, link))) return false;
-    if (const Fetching::Attempt* const attempt = fetching.find(source.link)) return !attempt->answered;
-    return fetching.attempts.size() < limits::fetch_asks_max && leases_.last_owner(hash) != source.link &&
-           sources_.is_trusted(*link, version);
   });
 }
 
@@ -337,14 +279,15 @@ void Fetcher::release(Now now, const Waiter& waiter, bool found, Fetching* fetch
   if (joining_.may_wait(now, waiter) && !store_.serves(record, now.wall))
     return joining_.add(now, waiter, fetching_.contains(request.hash));
   const bool rewrites = request.purpose == FetchRequest::Purpose::rewrite;
-  const bool is_unavailable = rewrites && !record.block && may_be_held(now, waiter, fetching);
+  const bool is_unavailable =
+      rewrites && !record.block && locate(now, waiter, fetching) == Whereabouts::elsewhere;
   if (rewrites && !request.is_for_call) {
     if (lost_.size() >= limits::fetches_max) lost_.clear();
     lost_.erase(request.hash);
     if (fetching != nullptr && !record.block && !is_unavailable) lost_[request.hash] = fetching->version;
   }
-  const bool is_open =
-      waiter.only_reads() && !store_.serves(record, now.wall) && is_unreachable(now, waiter, fetching);
+  const bool is_open = waiter.only_reads() && !store_.serves(record, now.wall) &&
+                       locate(now, waiter, fetching) != Whereabouts::absent;
   output(request, {.hash = request.hash,
                    .found = found,
                    .record = std::move(record),

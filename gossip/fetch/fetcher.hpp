@@ -24,6 +24,13 @@
 
 namespace geolru::gossip {
 
+/// The verdict on a key that this node misses.
+enum class Whereabouts : std::uint8_t {
+  absent,       ///< No peer within reach has a confirmed value.
+  elsewhere,    ///< A responsive peer may hold the value.
+  unreachable,  ///< The key may exist, but this node is behind or the peers that know are silent.
+};
+
 class Fetcher : Component {
  public:
   /// Called when search_region() can expect no more from the neighbours. `may_be_held` is true if a
@@ -75,8 +82,8 @@ class Fetcher : Component {
     return found != lost_.end() ? std::optional{found->second} : std::nullopt;
   }
   [[nodiscard]] std::string_view check() const;
-  /// Returns true if this node has no value of the key, and the key may exist whatever its sources answer.
-  [[nodiscard]] bool may_lack_news(Now now, crdt::KeyHash hash);
+  /// Returns the verdict before any peer is asked.
+  [[nodiscard]] Whereabouts locate(Now now, crdt::KeyHash hash);
   void on_tick(Now now);
   /// Called at Timer::joining. Resumes or ends the fetches that wait for this node to join.
   void on_joining_tick(Now now);
@@ -147,7 +154,6 @@ class Fetcher : Component {
   };
 
   void serve(Now now, Waiter waiter);
-  [[nodiscard]] bool is_known_absent(Now now, crdt::KeyHash hash);
   [[nodiscard]] Fetching* find_or_add(Now now, crdt::KeyHash hash, bool is_ahead = false);
   void adopt_denials(Now now, crdt::KeyHash hash, Fetching& fetching);
   void extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at);
@@ -158,11 +164,10 @@ class Fetcher : Component {
   [[nodiscard]] Ms nearest_source(crdt::KeyHash hash, Fetching& fetching) const;
   void release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end(Now now, crdt::KeyHash hash, bool found);
-  [[nodiscard]] bool may_be_held(Now now, const Waiter& waiter, Fetching* fetching);
-  [[nodiscard]] bool is_unreachable(Now now, const Waiter& waiter, Fetching* fetching);
+  [[nodiscard]] Whereabouts locate(Now now, const Waiter& waiter, Fetching* fetching);
   void release_overdue(Now now, Fetching& fetching);
-  [[nodiscard]] bool has_open_source(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
-                                     crdt::Version version, bool counts_silent = false);
+  [[nodiscard]] Whereabouts locate_in_sources(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
+                                              crdt::Version version);
   void release(Now now, const Waiter& waiter, bool found, Fetching* fetching = nullptr);
   void output(const FetchRequest& request, FetchEnded ended);
   [[nodiscard]] Fetching* mark_answered(const Link& link, crdt::KeyHash hash, const crdt::Incoming* record);

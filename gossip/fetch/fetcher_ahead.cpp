@@ -10,7 +10,8 @@ void Fetcher::ask_ahead(Now now, crdt::KeyHash hash) {
   const std::optional<crdt::Version> version = store_.wanted(hash, now.wall);
   const bool has_room = fetching_.size() < limits::fetches_max / 2 && denials_.size() < limits::fetches_max;
   if (!version || !has_room || options_.fetch_timeout == Ms::zero() || store_.hides_replicas() ||
-      fetching_.contains(hash) || !sources_.are_asked_together(hash, *version) || is_known_absent(now, hash))
+      fetching_.contains(hash) || !sources_.are_asked_together(hash, *version) ||
+      locate(now, hash) == Whereabouts::absent)
     return;
   const SteadyMs until = now.steady + options_.fetch_timeout;
   try {

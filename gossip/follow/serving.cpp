@@ -191,9 +191,9 @@ bool Serving::await_confirmation(Now now, Follower& follower, CallId id, Stamp s
 
 void Serving::read(Now now, const Follower& follower, const FollowerCall& call, std::uint64_t number) {
   const auto& errand = std::get<errand::Read>(call.errand);
-  const bool may_fetch =
-      options_.fetch_timeout != Ms::zero() && ((!links_.empty() && store_.wanted(call.hash, now.wall)) ||
-                                               (!errand.is_look && fetcher_.may_lack_news(now, call.hash)));
+  const bool may_fetch = options_.fetch_timeout != Ms::zero() &&
+                         ((!links_.empty() && store_.wanted(call.hash, now.wall)) ||
+                          (!errand.is_look && fetcher_.locate(now, call.hash) == Whereabouts::unreachable));
   const bool is_patient = !errand.is_look && follower.version >= protocol_version_of_patient_reads;
   const bool waits = may_fetch && !errand.is_look;
   const FetchRequest request{.hash = call.hash,

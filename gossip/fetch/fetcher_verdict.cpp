@@ -1,0 +1,60 @@
+// gossip/fetch/fetcher_verdict.cpp – the part of Fetcher that decides what a miss means.
+#include "gossip/fetch/fetcher.hpp"
+
+namespace geolru::gossip {
+
+Whereabouts Fetcher::locate(Now now, crdt::KeyHash hash) {
+  if (store_.hides_replicas()) return Whereabouts::unreachable;
+  const std::optional<crdt::Outgoing> held = store_.peek(hash);
+  if (held && store_.serves(*held, now.wall)) return Whereabouts::elsewhere;
+  if (is_behind(now) || cluster_.lifecycle.is_joining(now)) return Whereabouts::unreachable;
+  // A silent neighbour owns no keys any more, so no fetch asks it.
+  if (cluster_.peers.may_owners_be_silent(now) &&
+      (held ? store_.wanted(hash, now.wall).has_value() : !replica_.gc_horizons().empty()))
+    return Whereabouts::unreachable;
+  // A node that is in step and has forgotten nothing has a record of every confirmed write.
+  const bool is_in_step = is_in_step_ && cluster_.stalls.last(now, Stalls::confirmation).until < round_at_;
+  const bool knows_all = is_in_step && replica_.highest_gc_horizon().is_zero();
+  return knows_all && !held ? Whereabouts::absent : Whereabouts::elsewhere;
+}
+
+/// Returns the verdict for a caller whose wait ends without a value. `fetching` is null if no fetch ran for it.
+Whereabouts Fetcher::locate(Now now, const Waiter& waiter, Fetching* fetching) {
+  using enum Whereabouts;
+  const crdt::KeyHash hash = waiter.request.hash;
+  const Whereabouts if_denied = locate(now, hash) == unreachable ? unreachable : absent;
+  const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
+  if (!wanted) return if_denied;
+  const bool may_fetch = options_.fetch_timeout != Ms::zero();
+  if (fetching == nullptr) return may_fetch && *wanted != crdt::Version{} ? elsewhere : unreachable;
+  const Whereabouts asked = locate_in_sources(now, hash, *fetching, waiter.radius, *wanted);
+  const auto is_distant_denial = [&](const Fetching::Attempt& attempt) {
+    return attempt.source.distance != within_region && attempt.answered && links_.find(attempt.source.link);
+  };
+  const bool awaits_link = waiter.radius == Ms::max() && sources_.expects_distant_link(now) &&
+                           std::ranges::none_of(fetching->attempts, is_distant_denial);
+  const bool has_value = *wanted != crdt::Version{} || fetching->question.has_stub();
+  const bool is_coming =
+      *wanted > fetching->version || fetching->is_announced || is_heard(now, transfers_.source_of(hash));
+  if (may_fetch && (is_coming || (has_value && (asked == elsewhere || awaits_link)))) return elsewhere;
+  return asked == absent ? if_denied : unreachable;
+}
+
+/// Judges by the linked peers within `radius` that could supply `version`, and have not answered the fetch.
+Whereabouts Fetcher::locate_in_sources(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
+                                       crdt::Version version) {
+  Whereabouts verdict = Whereabouts::absent;
+  for (const Source& source : fetching.order) {
+    const Link* const link = links_.find(source.link);
+    if (source.distance > radius || link == nullptr) continue;
+    const Fetching::Attempt* const attempt = fetching.find(source.link);
+    const bool may_ask =
+        fetching.attempts.size() < limits::fetch_asks_max && leases_.last_owner(hash) != source.link;
+    if (attempt != nullptr ? attempt->answered : !may_ask || !sources_.is_trusted(*link, version)) continue;
+    if (is_heard(now, link)) return Whereabouts::elsewhere;
+    verdict = Whereabouts::unreachable;
+  }
+  return verdict;
+}
+
+}  // namespace geolru::gossip
