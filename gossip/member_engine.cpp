@@ -254,6 +254,7 @@ void MemberEngine::on_round(Now now) {
   sessions_.check_timeouts(now);
   incarnation_.check_clock(now);
   replication_.replica.apply_early_watermarks(now);
+  cluster_.absences.on_round(now, cluster_.stalls);
   cluster_.inflow.on_round(now);
   replication_.replica.keep_uncovered(now);
   store_.set_applied_before(cluster_.freshness.applied_before(now));

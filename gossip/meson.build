@@ -10,6 +10,7 @@ engine_sources = files(
   'core/watermarks.cpp',
   'link/origins.cpp',
   'link/outbox.cpp',
+  'liveness/absences.cpp',
   'liveness/peers.cpp',
   'liveness/stalls.cpp',
   'cluster/clear_log.cpp',

@@ -9,7 +9,6 @@
 #include "gossip/cluster/roster.hpp"
 #include "gossip/cluster/topology.hpp"
 #include "gossip/liveness/lifecycle.hpp"
-#include "gossip/liveness/stalls.hpp"
 
 namespace geolru::gossip {
 
@@ -19,6 +18,7 @@ struct ClusterState {
         membership{view.membership},
         watermarks{view.watermarks},
         peers{view.peers},
+        absences{view.absences},
         stalls{context, watermarks, membership},
         lifecycle{context, now},
         clock_watch{context},
@@ -33,6 +33,7 @@ struct ClusterState {
   Membership& membership;
   Watermarks& watermarks;
   const Peers& peers;
+  Absences& absences;
   Stalls stalls;
   Lifecycle lifecycle;
   ClockWatch clock_watch;

@@ -10,11 +10,13 @@ struct ClusterView {
   explicit ClusterView(Context& context)
       : membership{context.store.options().max_drift},
         peers{context, watermarks, membership},
-        freshness{context, watermarks, membership, peers} {}
+        absences{context, watermarks, membership, peers},
+        freshness{context, watermarks, membership, peers, absences} {}
 
   Membership membership;
   Watermarks watermarks;
   Peers peers;
+  Absences absences;
   Freshness freshness;
 };
 

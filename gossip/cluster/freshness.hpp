@@ -7,20 +7,25 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/liveness/peers.hpp"
+#include "gossip/liveness/absences.hpp"
 
 namespace geolru::gossip {
 
 class Freshness : Component {
  public:
-  Freshness(Context& context, const Watermarks& watermarks, const Membership& membership, const Peers& peers)
-      : Component{context}, watermarks_{watermarks}, membership_{membership}, peers_{peers} {}
+  Freshness(Context& context, const Watermarks& watermarks, const Membership& membership, const Peers& peers,
+            const Absences& absences)
+      : Component{context},
+        watermarks_{watermarks},
+        membership_{membership},
+        peers_{peers},
+        absences_{absences} {}
 
   /// Returns the age of an origin's watermark, or nullopt if this node has none.
   [[nodiscard]] std::optional<Ms> lag_of(Now now, Origin origin) const;
   /// Returns how far this node lags behind the writes of each other region. The `age` field leaves out
   /// unreachable members, unless that is true of the whole region.
-  [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now, bool of_newest = false) const;
+  [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now) const;
   /// Returns the oldest watermarks of the other members. Ignores a member that has left or was replaced, and
   /// a member whose watermark is at least timing::member_lifetime behind the newest one in its region.
   [[nodiscard]] crdt::AppliedBefore applied_before(Now now) const;
@@ -32,21 +37,13 @@ class Freshness : Component {
   /// Called periodically with the members that timed out without announcing that they left. They may still be
   /// writing behind a partition, so staleness() counts them until they are replaced or their writes expire.
   void on_members_lost(Now now, std::vector<Member> lost);
-  [[nodiscard]] const AbsentRegions& silent_regions() const { return silent_regions_; }
-  /// Called when a peer is cut off from a region that this node may never have heard of.
-  void on_region_absent(const std::string& region, WallMs since) {
-    if (silent_regions_.size() < limits::members_max) silent_regions_.emplace(region, since);
-  }
 
  private:
-  void note_silent_regions(Now now);
-
   const Watermarks& watermarks_;
   const Membership& membership_;
   const Peers& peers_;
+  const Absences& absences_;
   std::vector<Member> lost_;  // Expired members of other regions; at most limits::members_max.
-  // The newest watermark of each silent region. It is reported for a day, however short `max_ttl` is.
-  AbsentRegions silent_regions_;
 };
 
 }  // namespace geolru::gossip

@@ -22,10 +22,7 @@ constexpr int tables_waiting_max = 32;
 Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests& digests,
                  const Sender& sender)
     : Component{context},
-      watermarks_{cluster.watermarks},
-      membership_{cluster.membership},
-      dialer_{cluster.dialer},
-      freshness_{cluster.freshness},
+      cluster_{cluster},
       digests_{digests},
       sender_{sender},
       started_at_{now.steady},
@@ -43,7 +40,7 @@ void Backlog::note_strangers(Now now) {
   const bool is_linked = !links_.established().empty();
   // Nodes that only dial hear of each other through a listener. So after a listener's restart, the members
   // that its first peers name may not be all. Both sides keep every stub until the others have had time to dial.
-  const Member* const own = membership_.find(store_.self());
+  const Member* const own = cluster_.membership.find(store_.self());
   const auto knows_all = [&](const Link& link) {
     if (link.peer().address.empty()) return now.steady - started_at_ >= redialling_time;
     return own == nullptr || !own->address.empty() || now.wall - link.peer().began >= redialling_time;
@@ -57,14 +54,14 @@ void Backlog::note_strangers(Now now) {
   if (!search_) return;
   std::set<std::string_view> addresses;
   Ms cluster_age = now.steady - started_at_;
-  for (const auto& [origin, member] : membership_.all()) {
+  for (const auto& [origin, member] : cluster_.membership.all()) {
     addresses.insert(member.address);
     cluster_age = std::max(cluster_age, now.wall - member.began);
   }
   // A peer's own record arrives with its list of members.
   const bool has_list = links_.any_established(
-      [&](const Link& link) { return membership_.find(link.peer().origin) != nullptr; });
-  const Dialer::Seeds seeds = dialer_.seeds(addresses);
+      [&](const Link& link) { return cluster_.membership.find(link.peer().origin) != nullptr; });
+  const Dialer::Seeds seeds = cluster_.dialer.seeds(addresses);
   if (!has_linked_ && seeds == Dialer::Seeds::silent) search_->began = now.steady;
   const bool may_hide_nodes =
       seeds == Dialer::Seeds::silent || (seeds == Dialer::Seeds::shared && cluster_age < forming_time);
@@ -72,122 +69,19 @@ void Backlog::note_strangers(Now now) {
     search_.reset();
 }
 
-void Backlog::note_members() {
-  for (auto& [origin, neighbour] : neighbours_) neighbour.is_member = neighbour.is_linked = false;
-  for (auto& [name, region] : regions_) region.is_member = region.is_linked = false;
-  const Member* own = membership_.find(store_.self());
-  const bool is_dialable = own == nullptr || !own->address.empty();
-  std::set<std::string_view> left;
-  for (const auto& [origin, member] : membership_.all()) {
-    if (origin == store_.self()) continue;
-    const bool is_near = member.region == options_.region;
-    // If neither this node nor the member accepts connections, the two never link, so do not wait for the
-    // member's acknowledgements. The nodes that relay between the two wait for them instead.
-    // A member that left with a snapshot still needs the stubs, or it would have to resync on its return.
-    if ((member.left && !member.returns) || (!is_dialable && member.address.empty())) {
-      neighbours_.erase(origin);
-      if (!is_near) left.insert(member.region);
-      continue;
-    }
-    Awaited& awaited = is_near ? neighbours_[origin] : regions_[member.region];
-    if (awaited.acknowledged.is_zero())
-      awaited = {.acknowledged = std::max(Hlc::at(member.began), watermarks_.of(origin)),
-                 .is_guessed = !is_near};
-    if (is_near) awaited.address = member.address;
-    awaited.is_member = true;
-  }
-  std::erase_if(regions_, [&](const auto& row) { return !row.second.is_member && left.contains(row.first); });
-  has_indirect_region_ = !is_dialable && std::ranges::any_of(membership_.all(), [&](const auto& row) {
-    return !row.second.left && row.second.region != options_.region && !regions_.contains(row.second.region);
-  });
-}
-
-void Backlog::note_links() {
-  for (const auto& [origin, link] : links_.established()) {
-    Awaited* awaited = nullptr;
-    if (const auto neighbour = neighbours_.find(origin); neighbour != neighbours_.end()) {
-      awaited = &neighbour->second;
-    } else if (const auto region = regions_.find(link->peer().region); region != regions_.end()) {
-      awaited = &region->second;
-    }
-    if (awaited == nullptr) continue;
-    const Hlc acknowledged = link->progress.watermarks().find(store_.self());
-    const bool is_first = !std::exchange(awaited->is_linked, true);
-    awaited->is_guessed = awaited->is_guessed && acknowledged.is_zero();
-    if (!acknowledged.is_zero() && (is_first || acknowledged > awaited->acknowledged))
-      awaited->acknowledged = acknowledged;
-  }
-}
-
-/// A region that has merely not been dialled yet is not named, since peers would report it as behind.
-void Backlog::exchange_absent_regions() {
-  AbsentRegions own = freshness_.silent_regions();
-  for (const auto& [name, region] : regions_) {
-    if (region.is_linked || (region.is_member && !own.contains(name))) continue;
-    WallMs& acknowledged = own.try_emplace(name, WallMs::max()).first->second;
-    acknowledged = std::min(acknowledged, region.acknowledged.ms());
-  }
-  while (own.size() > absent_regions_max) own.erase(own.begin());
-  for (const auto& [name, acknowledged] : digests_.exchange_absent(std::move(own))) {
-    if (name == options_.region || regions_.contains(name)) continue;
-    regions_[name].acknowledged = Hlc::at(acknowledged);
-    freshness_.on_region_absent(name, acknowledged);
-  }
-}
-
 void Backlog::on_link_lost(Now now, const Link& link) {
-  const Member* const member = membership_.find(link.peer().origin);
+  const Member* const member = cluster_.membership.find(link.peer().origin);
   const bool was_needed = now.steady - link.activity.needed_at() < timing::unneeded_max;
   if (link.is_near() || !digests_.has_heard(link) || !was_needed || member == nullptr || member->left) return;
   if (relinking_.size() < limits::catch_ups_kept_max)
     relinking_[member->origin] = {now.steady, member->region, link.progress.watermarks().sorted()};
 }
 
-void Backlog::forget_ended(Now now) {
-  std::erase_if(relinking_, [&](const auto& row) {
-    const auto region = regions_.find(row.second.region);
-    const bool is_cut_off = region != regions_.end() && !region->second.is_linked;
-    return links_.with(row.first) != nullptr ||
-           (!is_cut_off && now.steady - row.second.at >= timing::relink_wait);
-  });
-  std::set<std::string_view> taken;
-  if (const Member* own = membership_.find(store_.self())) taken.insert(own->address);
-  std::size_t linked = 1;
-  for (const auto& [origin, neighbour] : neighbours_) linked += neighbour.is_linked ? 1 : 0;
-  if (linked <= neighbours_.size()) {
-    for (const auto& [origin, link] : links_.established()) {
-      if (const Member* member = membership_.find(origin)) taken.insert(member->address);
-    }
-  }
-  std::erase_if(neighbours_, [&](const auto& row) {
-    const Awaited& neighbour = row.second;
-    return !neighbour.is_linked && !neighbour.address.empty() && taken.contains(neighbour.address);
-  });
-  const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention();
-  const auto forget_expired = [&](auto& rows, bool all) {
-    all = all || rows.size() > limits::members_max;
-    std::erase_if(rows, [&](const auto& row) {
-      const Awaited& each = row.second;
-      return !each.is_member && !each.is_linked && (all || each.acknowledged.ms() < horizon);
-    });
-  };
-  forget_expired(neighbours_, 2 * linked > neighbours_.size() + 1);
-  forget_expired(regions_, false);
-}
-
 /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
 std::optional<Hlc> Backlog::acknowledged_by_absent() const {
   if (awaits_diallers_) return Hlc{};
-  std::optional<Hlc> least;
-  if (search_) least = search_->acknowledged;
-  const auto include = [&](const Awaited& each) {
-    const Hlc safe =
-        each.is_guessed ? Hlc{} : Hlc::at(each.acknowledged.ms() - timing::acknowledgement_margin);
-    if (!each.is_linked) least = std::min(least.value_or(safe), safe);
-  };
-  for (const auto& [origin, neighbour] : neighbours_) include(neighbour);
-  for (const auto& [name, region] : regions_) include(region);
-  return least;
+  const std::optional<Hlc> least = cluster_.absences.acknowledged();
+  return search_ ? std::min(least.value_or(search_->acknowledged), search_->acknowledged) : least;
 }
 
 /// Returns each origin's lowest watermark among all peers. Asks peers that are below `needed` for all their
@@ -200,19 +94,22 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
     const WallMs peer_time = link.progress.watermarks().find(link.peer().origin).ms();
     return link.streams.in() == Link::In::requested && peer_time <= now.wall + store_.options().max_drift;
   });
+  const bool has_indirect_region = std::ranges::any_of(cluster_.absences.regions(), [&](const auto& row) {
+    return options_.advertise.empty() && row.first != options_.region && row.second.acknowledged.is_zero();
+  });
   const auto& links = links_.established();
-  Stamps all = watermarks_.all();
+  Stamps all = cluster_.watermarks.all();
   if (!links.empty()) learn_stamps(all, links.front().second->progress.watermarks().sorted());
   std::vector<bool> needs_report(links.size());
   for (auto& [origin, stamp] : all) {
-    if (watermarks_.is_forgotten(origin)) continue;
-    const Hlc watermark = watermarks_.of(origin);
+    if (cluster_.watermarks.is_forgotten(origin)) continue;
+    const Hlc watermark = cluster_.watermarks.of(origin);
     if (!is_catching_up) stamp = watermark;
     // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
     if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     // The listener that has acknowledged a write may crash before its detour has passed the write on.
-    if (has_indirect_region_) stamp = std::min(stamp, Hlc::at(now.wall - timing::acknowledgement_margin));
+    if (has_indirect_region) stamp = std::min(stamp, Hlc::at(now.wall - timing::acknowledgement_margin));
     for (const auto& [peer, lost] : relinking_) {
       if (const Hlc had = crdt::find_stamp(lost.watermarks, origin); !had.is_zero())
         stamp = std::min(stamp, had);
@@ -247,10 +144,12 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
 void Backlog::update_acknowledged(Now now) {
   using Level = crdt::StubPressure::Level;
   note_strangers(now);
-  note_members();
-  note_links();
-  exchange_absent_regions();
-  forget_ended(now);
+  std::erase_if(relinking_, [&](const auto& row) {
+    const auto region = cluster_.absences.regions().find(row.second.region);
+    const bool is_cut_off = region != cluster_.absences.regions().end() && region->second.lacks_link();
+    return links_.with(row.first) != nullptr ||
+           (!is_cut_off && now.steady - row.second.at >= timing::relink_wait);
+  });
   const std::optional<Hlc> by_absent = acknowledged_by_absent();
   const crdt::StubPressure pressure = store_.stub_pressure();
   // The rules for keys need their tombstones even if memory is short, so acknowledgements count only later.

@@ -4,11 +4,7 @@
 // Forgetting a stub before a peer has it makes that peer drop its older values. So the store waits for:
 //   - every linked peer, according to the watermarks that the peer has reported. A lost link to another region
 //     counts for 10 s more, and while that region has no other, since its peer may be behind with some writers;
-//   - every neighbour without a link, until it leaves or a newer process has its address. Once its membership
-//     record has expired, it counts only while this node is not linked with most of the region. So a crash
-//     does not tie up the reserve for long, and a returning minority does not empty the majority;
-//   - every other region without a link, until all its members have left or its values have expired. Digests
-//     name such regions, so that nodes which start during the cut wait for them too;
+//   - the neighbours and regions without a link, for as long as Absences says;
 //   - the nodes behind the seeds, until a peer has sent its members and each seed has answered or is a member,
 //     and at most for a membership record's lifetime, unless this node has never reached anybody.
 #pragma once
@@ -43,15 +39,6 @@ class Backlog : Component {
   }
 
  private:
-  /// A neighbour or a region whose acknowledgements are awaited even while it has no link.
-  struct Awaited {
-    Hlc acknowledged;  // The peer's watermark for this node's writes, as of its last link.
-    Address address{};
-    bool is_linked = false;
-    bool is_guessed = false;  // The region has acknowledged nothing to this node, and may be in a backlog.
-    bool is_member = false;   // The neighbour, or a node of the region, has a membership record.
-  };
-
   struct LostLink {
     SteadyMs at;
     std::string region;
@@ -65,17 +52,10 @@ class Backlog : Component {
   };
 
   void note_strangers(Now now);
-  void note_members();
-  void note_links();
-  void exchange_absent_regions();
-  void forget_ended(Now now);
   [[nodiscard]] std::optional<Hlc> acknowledged_by_absent() const;
   [[nodiscard]] Stamps acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc needed);
 
-  const Watermarks& watermarks_;
-  const Membership& membership_;
-  const Dialer& dialer_;
-  Freshness& freshness_;
+  const ClusterState& cluster_;
   Digests& digests_;
   const Sender& sender_;
 
@@ -83,11 +63,8 @@ class Backlog : Component {
   bool has_linked_;  // True from the start if there are no seeds.
   bool is_linked_ = false;
   bool awaits_diallers_ = false;
-  bool has_indirect_region_ = false;  // Neither this node nor any member of some other region can be dialled.
   std::optional<Search> search_;
   std::map<Origin, LostLink> relinking_;
-  std::map<Origin, Awaited> neighbours_;
-  std::map<std::string, Awaited> regions_;
   std::shared_ptr<const Stamps> acknowledged_;  // The argument of the last Store::keep_unacknowledged().
   SteadyMs acknowledged_at_{};
   std::deque<std::pair<SteadyMs, std::shared_ptr<const Stamps>>>

@@ -6,9 +6,9 @@ namespace geolru::gossip {
 
 Digest Digests::without_rows(const Link& link, Request request) const {
   return {.request = request,
-          .members_hash = membership_.hash(),
+          .members_hash = cluster_.membership.hash(),
           .role = link.roles.role(),
-          .quarantined = clock_watch_.is_wrong(),
+          .quarantined = cluster_.clock_watch.is_wrong(),
           .testimony = restoration_.summary(link)};
 }
 
@@ -32,22 +32,22 @@ void Digests::complete(Now now, Link& link, Digest& digest) {
   // If both hellos hashed the same origins, the first digest lists their watermarks by position.
   std::span<const Origin> unnamed;
   if (state.hello_origins && !state.has_sent) unnamed = state.hello_origins->origins;
-  for (const Origin origin : unnamed) digest.known.push_back(watermarks_.of(origin));
-  watermarks_.for_each_since(state.sent_revision, [&](Origin origin, Hlc watermark) {
+  for (const Origin origin : unnamed) digest.known.push_back(cluster_.watermarks.of(origin));
+  cluster_.watermarks.for_each_since(state.sent_revision, [&](Origin origin, Hlc watermark) {
     while (!unnamed.empty() && unnamed.front() < origin) unnamed = unnamed.subspan(1);
     if (unnamed.empty() || unnamed.front() != origin) digest.watermarks.emplace_back(origin, watermark);
   });
-  state.sent_revision = watermarks_.revision();
+  state.sent_revision = cluster_.watermarks.revision();
   if (std::exchange(state.was_pushed_to, false)) {
     // The peer has begun a catch-up that this node did not request (a push). So the digest also lists the
     // origins that this node has forgotten but the peer still tracks. Otherwise the peer would think that
     // this node lacks their writes, and would repeat the push forever.
-    for (const auto& [origin, ended] : watermarks_.forgotten()) {
+    for (const auto& [origin, ended] : cluster_.watermarks.forgotten()) {
       if (!link.progress.watermarks().find(origin).is_zero()) learn_stamp(digest.watermarks, origin, ended);
     }
   }
   digest.gc_horizons = replica_.take_unsent_gc_horizons(link);
-  digest.absent = own_absent_;
+  digest.absent = cluster_.absences.for_digest();
   if (digest.begins != 0) digest.testimony = restoration_.testify(now, link);
   state.has_sent = true;
   if (state.has_heard) state.hello_origins.reset();
@@ -55,7 +55,7 @@ void Digests::complete(Now now, Link& link, Digest& digest) {
 }
 
 std::uint64_t Digests::on_hello_sent(const Link& link) {
-  states_[link].hello_origins = watermarks_.known();
+  states_[link].hello_origins = cluster_.watermarks.known();
   return states_[link].hello_origins->hash;
 }
 
@@ -79,8 +79,7 @@ bool Digests::on_digest(Link& link, const Digest& digest) {
   if (digest.begins != 0 && link.streams.in() != Link::In::requested) state.was_pushed_to = true;
   if (state.has_sent) state.hello_origins.reset();
   link.progress.on_digest(digest);
-  if (heard_absent_.size() < absent_regions_max)
-    heard_absent_.insert(digest.absent.begin(), digest.absent.end());
+  cluster_.absences.inherit(digest.absent);
   restoration_.on_digest(link, digest.testimony);
   return true;
 }

@@ -12,14 +12,8 @@ namespace geolru::gossip {
 
 class Digests : Component {
  public:
-  Digests(Context& context, Replica& replica, Watermarks& watermarks, const Membership& membership,
-          const ClockWatch& clock_watch, Restoration& restoration)
-      : Component{context},
-        replica_{replica},
-        watermarks_{watermarks},
-        membership_{membership},
-        clock_watch_{clock_watch},
-        restoration_{restoration} {}
+  Digests(Context& context, ClusterState& cluster, Replica& replica, Restoration& restoration)
+      : Component{context}, cluster_{cluster}, replica_{replica}, restoration_{restoration} {}
 
   /// Sends a digest, or defers it while the send window is full.
   void send(Now now, Link& link, Request request);
@@ -46,12 +40,6 @@ class Digests : Component {
     return !has_heard(link) || restoration_.is_unconfirmed(link);
   }
 
-  /// Sets the regions that digests name as absent. Returns those that peers have named since the last call.
-  [[nodiscard]] AbsentRegions exchange_absent(AbsentRegions own) {
-    own_absent_ = std::move(own);
-    return std::exchange(heard_absent_, {});
-  }
-
  private:
   /// What the peer has been sent, so that the next digest holds only the changes.
   struct DigestState {
@@ -62,13 +50,10 @@ class Digests : Component {
     bool has_sent = false, has_heard = false;
   };
 
+  ClusterState& cluster_;
   Replica& replica_;
-  Watermarks& watermarks_;
-  const Membership& membership_;
-  const ClockWatch& clock_watch_;
   Restoration& restoration_;
   PerLink<DigestState> states_{links_};
-  AbsentRegions own_absent_, heard_absent_;
 };
 
 }  // namespace geolru::gossip

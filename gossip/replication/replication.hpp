@@ -19,7 +19,7 @@ struct Replication {
               std::function<void(crdt::KeyHash)> on_transfer_over)
       : replica{context, cluster.watermarks, cluster.origin_evictor, cluster.clock_watch},
         restoration{context, now, cluster},
-        digests{context, replica, cluster.watermarks, cluster.membership, cluster.clock_watch, restoration},
+        digests{context, cluster, replica, restoration},
         transfers{context, replica, std::move(on_transfer_over)},
         sender{context, cluster, digests, replica, transfers},
         backlog{context, now, cluster, digests, sender},

@@ -41,40 +41,27 @@ void RowSweep::on_tick(Now now) {
 
 void RowSweep::watch(Now now) {
   const WallMs time = store_.clock().now(now.wall);
-  // A node that has stalled wrote nothing meanwhile. Like one that joins, it has lost no region.
-  const bool has_stalled =
-      cluster_.stalls.last(now, Stalls::regions).until > std::exchange(watched_at_, now.steady);
+  watched_at_ = now.steady;
   const Members members = cluster_.peers.running_members();
-  std::map<std::string_view, WallMs> newest;
-  for (const Member* member : members)
-    newest[member->region] = std::max(newest[member->region], cluster_.watermarks.of(member->origin).ms());
-  std::erase_if(regions_, [&](const auto& row) {
-    const std::optional<Loss>& loss = row.second.loss;
-    return loss ? time - loss->since > store_.options().retention() && !newest.contains(row.first)
-                : has_stalled || !newest.contains(row.first);
-  });
-  for (auto& [name, region] : regions_) {
-    if (!region.loss) continue;
-    Loss& loss = *region.loss;
+  for (auto& [name, loss] : losses_) {
     loss.has_this_side_written = loss.has_this_side_written || has_this_side_written(members, loss);
     for (const Member* member : members) {
       if (member->region == name && time - member->began <= heard_of_within)
         loss.restarted_at = std::min(loss.restarted_at, member->began);
     }
   }
-  for (const auto& [name, heard] : newest) {
-    if (time - heard <= crdt::write_late_after) regions_[std::string{name}].heard = heard;
+  const Absences::Regions& regions = cluster_.absences.regions();
+  for (const auto& [name, region] : regions) {
+    if (!region.is_witnessed) continue;
+    if (region.since && !losses_.contains(name)) losses_[name] = note_loss(name, *region.since, time);
+    if (region.since || !losses_.contains(name) || !cluster_.freshness.is_caught_up(now)) continue;
+    Loss& loss = ended_.emplace_back(losses_.extract(name).mapped());
+    loss.sweep_at = now.steady + store_.options().key_rules.period;
+    if (has_written_while_lost(members, name, loss)) news_at_ = time;
   }
-  for (auto& [name, region] : regions_) {
-    if (time - region.heard > crdt::write_late_after) {
-      if (!region.loss) region.loss = note_loss(name, region.heard, time);
-    } else if (region.loss && cluster_.freshness.is_caught_up(now)) {
-      if (has_written_while_lost(members, name, *region.loss)) news_at_ = time;
-      ended_.push_back(*std::exchange(region.loss, std::nullopt));
-      ended_.back().sweep_at = now.steady + store_.options().key_rules.period;
-      region.back_at = time;
-    }
-  }
+  std::erase_if(losses_, [&](const auto& row) {
+    return time - row.second.since > store_.options().retention() && !regions.contains(row.first);
+  });
   for (const auto& [origin, stamp] : replica_.take_late_writes()) {
     if (stamp > crdt::find_stamp(known_at_loss_, origin)) news_at_ = time;
   }
@@ -100,9 +87,9 @@ RowSweep::Loss RowSweep::note_loss(std::string_view region, WallMs heard, WallMs
 bool RowSweep::has_this_side_written(const Members& members, const Loss& loss) {
   return store_.newest(store_.self()).ms() > loss.since ||
          std::ranges::any_of(members, [&](const Member* member) {
-           const auto region = regions_.find(member->region);
-           return region != regions_.end() && !region->second.loss &&
-                  region->second.back_at < loss.noticed_at &&
+           const auto region = cluster_.absences.regions().find(member->region);
+           return region != cluster_.absences.regions().end() && !losses_.contains(member->region) &&
+                  region->second.missed_at < loss.noticed_at &&
                   store_.newest(member->origin).ms() > loss.noticed_at;
          });
 }

@@ -2,7 +2,7 @@
 // it. Such a value may come from a replica that had stopped, and yet beat the other side's erase of its key.
 // Not thread-safe: the engine serialises all calls.
 //
-// A region is *lost* while none of its other members has a recent watermark. One period after this node has
+// A region is *lost* when this node witnesses its absence (see Absences). One period after this node has
 // caught up with it, a scan erases the values that were set since the loss. That costs loads in all regions,
 // so it is paced, and needs writes on both sides. An outage therefore erases nothing.
 #pragma once
@@ -36,18 +36,12 @@ class RowSweep : Component {
     WallMs restarted_at = WallMs::max();
     SteadyMs sweep_at{};
   };
-  /// A region that this process has been up to date with.
-  struct Region {
-    WallMs heard;  // The last recent watermark of any of its members, which may since have been replaced.
-    std::optional<Loss> loss;
-    WallMs back_at{};
-  };
   struct Scan {
     WallMs since, until;
     std::size_t erases_per_tick = 0;
     std::uint64_t position = 0, erased = 0;
   };
-  using Members = std::vector<const Member*>;
+  using Members = Peers::Members;
 
   void watch(Now now);
   [[nodiscard]] Loss note_loss(std::string_view region, WallMs heard, WallMs time);
@@ -61,7 +55,7 @@ class RowSweep : Component {
   Replica& replica_;
   const Invitations& invitations_;
   SteadyMs watched_at_{};
-  std::map<std::string, Region, std::less<>> regions_;
+  std::map<std::string, Loss, std::less<>> losses_;  // By region, until this node has caught up with it.
   std::deque<Loss> ended_;  // The losses whose sweep is not yet due, or waits for a running scan.
   Stamps known_at_loss_;    // The newest write of each lost member that had arrived.
   WallMs news_at_{};        // When a write beyond those was last found to have been held up.

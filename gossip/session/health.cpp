@@ -66,11 +66,10 @@ void HealthMonitor::add_clock_problems(std::vector<Problem>& problems) const {
 }
 
 void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems) const {
-  // Use the smallest lag among a region's members, so that one crashed node does not implicate its region.
-  for (const auto& [region, staleness] : cluster_.freshness.staleness(now, true)) {
-    if (!is_lost_after(staleness.age)) continue;
-    add_problem(problems, "region_behind", "the writes of region ", Quoted{region}, " from the last ",
-                staleness.age,
+  for (const auto& [name, region] : cluster_.absences.regions()) {
+    const Ms age = store_.clock().now(now.wall) - region.heard;
+    if (!region.since || name == options_.region || !is_lost_after(age)) continue;
+    add_problem(problems, "region_behind", "the writes of region ", Quoted{name}, " from the last ", age,
                 " are missing here, so values may be stale; check the network to that region and its nodes");
   }
   // A node that is not ready has not had time to hear from every member.

@@ -1,0 +1,132 @@
+#include "gossip/liveness/absences.hpp"
+
+#include <set>
+
+namespace geolru::gossip {
+
+void Absences::on_round(Now now, const Stalls& stalls) {
+  const WallMs time = store_.clock().now(now.wall);
+  note_members();
+  note_links();
+  note_silence(time, stalls.last(now, Stalls::regions).until > std::exchange(updated_at_, now.steady));
+  forget_ended(time);
+}
+
+void Absences::note_members() {
+  for (auto& [origin, neighbour] : neighbours_) neighbour.is_member = neighbour.is_linked = false;
+  for (auto& [name, region] : regions_) region.is_member = region.is_linked = false;
+  const Member* own = membership_.find(store_.self());
+  const bool is_dialable = own == nullptr || !own->address.empty();
+  std::vector<Region*> left;
+  for (const auto& [origin, member] : membership_.all()) {
+    if (origin == store_.self()) continue;
+    Region& region = regions_[member.region];
+    // Two nodes that only dial never link, so their relays wait for them instead. A member that left with a
+    // snapshot still needs the stubs, or it would have to resync on its return.
+    if ((member.left && !member.returns) || (!is_dialable && member.address.empty())) {
+      neighbours_.erase(origin);
+      left.push_back(&region);
+      continue;
+    }
+    const bool is_near = member.region == options_.region;
+    Awaited& awaited = is_near ? static_cast<Awaited&>(neighbours_[origin]) : region;
+    if (awaited.acknowledged.is_zero())
+      awaited = {.acknowledged = std::max(Hlc::at(member.began), watermarks_.of(origin)),
+                 .is_guessed = !is_near};
+    if (is_near) neighbours_[origin].address = member.address;
+    awaited.is_member = true;
+  }
+  for (Region* region : left) region->acknowledged = region->is_member ? region->acknowledged : Hlc{};
+}
+
+void Absences::note_links() {
+  for (const auto& [origin, link] : links_.established()) {
+    const auto neighbour = neighbours_.find(origin);
+    Awaited& awaited = neighbour != neighbours_.end() ? static_cast<Awaited&>(neighbour->second)
+                                                      : regions_[link->peer().region];
+    const Hlc acknowledged = link->progress.watermarks().find(store_.self());
+    const bool is_first = !std::exchange(awaited.is_linked, true);
+    if (acknowledged.is_zero() || awaited.acknowledged.is_zero()) continue;
+    awaited.is_guessed = false;
+    if (is_first || acknowledged > awaited.acknowledged) awaited.acknowledged = acknowledged;
+  }
+}
+
+void Absences::note_silence(WallMs time, bool has_stalled) {
+  std::map<std::string_view, WallMs> newest, left_at;
+  for (const Member* member : peers_.members_not_replaced()) {
+    WallMs& latest = (member->left ? left_at : newest)[member->region];
+    latest = std::max(latest, (member->left ? member->stamp : watermarks_.of(member->origin)).ms());
+  }
+  for (auto& [name, region] : regions_) {
+    const bool has_left = !newest.contains(name) && (!region.since || left_at[name] >= region.heard);
+    const bool is_current = !is_suspect_after(time - newest[name]);
+    region.heard = has_left || is_current ? newest[name] : std::max(region.heard, newest[name]);
+    region.is_witnessed = is_current || (region.is_witnessed && !has_left && (region.since || !has_stalled));
+    const bool is_absent = region.heard != WallMs{} && is_suspect_after(time - region.heard);
+    if (is_absent) region.missed_at = time;
+    region.since = is_absent ? std::optional{region.since.value_or(region.heard)} : std::nullopt;
+  }
+}
+
+void Absences::forget_ended(WallMs time) {
+  std::set<std::string_view> taken;
+  if (const Member* own = membership_.find(store_.self())) taken.insert(own->address);
+  std::size_t linked = 1;
+  for (const auto& [origin, neighbour] : neighbours_) linked += neighbour.is_linked ? 1 : 0;
+  for (const auto& [origin, link] : links_.established()) {
+    const Member* const member = linked <= neighbours_.size() ? membership_.find(origin) : nullptr;
+    if (member != nullptr) taken.insert(member->address);
+  }
+  std::erase_if(neighbours_, [&](const auto& row) {
+    return !row.second.is_linked && !row.second.address.empty() && taken.contains(row.second.address);
+  });
+  const WallMs horizon = time - store_.options().retention();
+  const auto has_expired = [&](const Awaited& each, bool is_in_haste) {
+    return !each.is_member && !each.is_linked && (is_in_haste || each.acknowledged.ms() < horizon);
+  };
+  const bool drops_all = 2 * linked > neighbours_.size() + 1 || neighbours_.size() > limits::members_max;
+  std::erase_if(neighbours_, [&](const auto& row) { return has_expired(row.second, drops_all); });
+  const bool is_full = regions_.size() > limits::members_max;
+  for (auto& [name, region] : regions_)
+    region.acknowledged = has_expired(region, is_full) ? Hlc{} : region.acknowledged;
+  // An absence is reported for a day, however short `max_ttl` is.
+  std::erase_if(regions_, [&](const auto& row) {
+    return row.second.acknowledged.is_zero() && (is_full || time - row.second.heard > std::chrono::days{1});
+  });
+}
+
+void Absences::inherit(const AbsentRegions& named) {
+  for (const auto& [name, since] : named) {
+    if (name == options_.region || regions_.contains(name) || regions_.size() >= limits::members_max)
+      continue;
+    regions_[name] = {{Hlc::at(since)}, since, since};
+  }
+}
+
+/// A region that this node has merely not dialled or caught up with is not named.
+AbsentRegions Absences::for_digest() const {
+  AbsentRegions named;
+  for (const auto& [name, region] : regions_) {
+    const bool is_cut_off =
+        (region.since && region.is_witnessed) || (region.lacks_link() && !region.is_member);
+    if (!is_cut_off || name == options_.region || named.size() == absent_regions_max) continue;
+    named[name] = std::min(region.since.value_or(WallMs::max()),
+                           region.lacks_link() ? region.acknowledged.ms() : WallMs::max());
+  }
+  return named;
+}
+
+std::optional<Hlc> Absences::acknowledged() const {
+  std::optional<Hlc> least;
+  const auto include = [&](const Awaited& each) {
+    const Hlc safe =
+        each.is_guessed ? Hlc{} : Hlc::at(each.acknowledged.ms() - timing::acknowledgement_margin);
+    if (each.lacks_link()) least = std::min(least.value_or(safe), safe);
+  };
+  for (const auto& [origin, neighbour] : neighbours_) include(neighbour);
+  for (const auto& [name, region] : regions_) include(region);
+  return least;
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,64 @@
+// gossip/liveness/absences.hpp – one record for each region and neighbour that is absent or may become so. The
+// records outlast those of the membership. Not thread-safe: the engine serialises all calls.
+//
+// A region is *absent* while none of its other members has a recent watermark. Digests name such regions, so a node
+// that starts during a cut inherits them. Stubs are kept for these peers while they have no link:
+//   - a region, until all its members have left or its values have expired;
+//   - a neighbour, until it leaves or a newer process has its address. Once its membership record has expired, it
+//     counts only while this node is not linked with most of the region. So a crash does not tie up the reserve for
+//     long, and a returning minority does not empty the majority.
+#pragma once
+
+#include "gossip/liveness/stalls.hpp"
+
+namespace geolru::gossip {
+
+class Absences : Component {
+ public:
+  struct Awaited {
+    Hlc acknowledged;  ///< The peer's watermark for this node's writes on its last link. Zero if not awaited.
+    bool is_linked = false, is_member = false;
+    bool is_guessed = false;  ///< The region has acknowledged nothing to this node, and may be in a backlog.
+    [[nodiscard]] bool lacks_link() const { return !is_linked && !acknowledged.is_zero(); }
+  };
+  struct Region : Awaited {
+    WallMs heard{};  ///< The newest watermark of its members, which may since have been replaced.
+    std::optional<WallMs> since;  ///< Set while the region is absent. This side has all its earlier writes.
+    WallMs missed_at{};           ///< The last time at which the region was absent.
+    /// This node was up to date with the region, and has not stalled since. Otherwise an absence may only mean that
+    /// this node has yet to catch up.
+    bool is_witnessed = false;
+  };
+  using Regions = std::map<std::string, Region, std::less<>>;
+
+  Absences(Context& context, const Watermarks& watermarks, const Membership& membership, const Peers& peers)
+      : Component{context}, watermarks_{watermarks}, membership_{membership}, peers_{peers} {}
+
+  void on_round(Now now, const Stalls& stalls);
+  /// Called with the regions that a peer's digest names as absent.
+  void inherit(const AbsentRegions& named);
+  [[nodiscard]] AbsentRegions for_digest() const;
+  /// Returns all records, including that of this node's own region.
+  [[nodiscard]] const Regions& regions() const { return regions_; }
+  /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
+  [[nodiscard]] std::optional<Hlc> acknowledged() const;
+
+ private:
+  struct Neighbour : Awaited {
+    Address address;
+  };
+
+  void note_members();
+  void note_links();
+  void note_silence(WallMs time, bool has_stalled);
+  void forget_ended(WallMs time);
+
+  const Watermarks& watermarks_;
+  const Membership& membership_;
+  const Peers& peers_;
+  Regions regions_;
+  std::map<Origin, Neighbour> neighbours_;
+  SteadyMs updated_at_{};
+};
+
+}  // namespace geolru::gossip
