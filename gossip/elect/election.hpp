@@ -20,7 +20,6 @@
 
 #include "crdt/eviction/owners.hpp"
 #include "gossip/cluster/cluster_state.hpp"
-#include "gossip/link/context.hpp"
 
 namespace geolru::gossip {
 

@@ -18,7 +18,6 @@
 #include "gossip/fetch/leases.hpp"
 #include "gossip/fetch/probes.hpp"
 #include "gossip/fetch/sources.hpp"
-#include "gossip/link/context.hpp"
 #include "gossip/replication/replica.hpp"
 #include "gossip/replication/transfers.hpp"
 
@@ -101,7 +100,6 @@ class Fetcher : Component {
   /// left to ask. The caller must then have sources() send the requests.
   bool search_region(Now now, crdt::KeyHash hash);
   [[nodiscard]] Sources& sources() { return sources_; }
-  [[nodiscard]] bool is_behind(Now now) const { return cluster_.stalls.is_behind(now); }
   /// Returns true while this node joins or leaves, and so may have no link to some of its neighbours.
   [[nodiscard]] bool may_lack_links(Now now) const {
     return cluster_.lifecycle.is_joining(now) || cluster_.lifecycle.is_leaving();

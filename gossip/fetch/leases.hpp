@@ -15,8 +15,7 @@
 #include <map>
 #include <vector>
 
-#include "gossip/cluster/ownership.hpp"
-#include "gossip/link/context.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 #include "gossip/replication/replica.hpp"
 #include "gossip/replication/sender.hpp"
 #include "gossip/replication/transfers.hpp"

@@ -46,7 +46,7 @@ void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answe
 ///   4. A substitute for each node of step 3, in case that node does not answer.
 std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace,
                                   bool has_stalled) {
-  const crdt::Owners* const owners = ownership_.owners();
+  const crdt::Owners* const owners = cluster_.ownership.owners();
   if (!owners && (version != crdt::Version{} || has_trace)) return rank_by_distance(now, version);
   std::vector<Source> order;
   const auto add = [&](const Link* link) {
@@ -54,9 +54,9 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
       order.push_back({link->id, distance_of(*link)});
   };
   if (owners) {
-    add(ownership_.draining_owner(hash));
+    add(cluster_.ownership.draining_owner(hash));
     std::size_t enough = order.size() + owners->copies() + 1;
-    std::vector<const Link*> ranked = ownership_.owners_by_rank(hash);
+    std::vector<const Link*> ranked = cluster_.ownership.owners_by_rank(hash);
     const auto last_owner = ranked.begin() + std::min<std::ptrdiff_t>(owners->copies(), std::ssize(ranked));
     const auto nearest = std::find_if(ranked.begin(), last_owner, [&](const Link* owner) {
       return owner != nullptr && options_.is_own_zone(owner->peer().zone);
@@ -119,7 +119,8 @@ std::vector<Source> Sources::rank_by_distance(Now now, crdt::Version version) co
 
 /// Returns true if the key is known to exist, and another node is responsible for keeping it.
 bool Sources::has_likely_holder(crdt::KeyHash hash, crdt::Version version) const {
-  return version != crdt::Version{} && (ownership_.owners() == nullptr || !ownership_.owners()->owns(hash));
+  return version != crdt::Version{} &&
+         (cluster_.ownership.owners() == nullptr || !cluster_.ownership.owners()->owns(hash));
 }
 
 bool Sources::are_asked_together(crdt::KeyHash hash, crdt::Version version) const {
@@ -133,9 +134,9 @@ void Sources::on_first_answer(crdt::KeyHash hash, crdt::Version version, bool ha
 }
 
 const std::string& Sources::large_region() {
-  if (members_hash_ == membership_.hash()) return large_region_;
+  if (members_hash_ == cluster_.membership.hash()) return large_region_;
   std::map<std::string_view, double> capacities;
-  for (const auto& [origin, member] : membership_.all()) {
+  for (const auto& [origin, member] : cluster_.membership.all()) {
     if (!member.left) capacities[member.region] += static_cast<double>(member.capacity);
   }
   double needed = large_region_factor * capacities[options_.region];
@@ -145,7 +146,7 @@ const std::string& Sources::large_region() {
     needed = capacity;
     large_region_ = region;
   }
-  members_hash_ = membership_.hash();
+  members_hash_ = cluster_.membership.hash();
   return large_region_;
 }
 
@@ -164,9 +165,9 @@ bool Sources::expects_distant_link(Now now) const {
   };
   const bool has_lost_link = (closed_link_heard_at_ && is_recent(*closed_link_heard_at_)) ||
                              links_.any_established(has_fallen_silent);
-  return has_lost_link && std::ranges::any_of(membership_.all(), [&](const auto& entry) {
+  return has_lost_link && std::ranges::any_of(cluster_.membership.all(), [&](const auto& entry) {
            const auto& [origin, member] = entry;
-           return member.region != options_.region && !member.left && peers_.is_alive(now, origin);
+           return member.region != options_.region && !member.left && cluster_.peers.is_alive(now, origin);
          });
 }
 
@@ -197,7 +198,7 @@ bool Sources::is_trusted(const Link& link, crdt::Version version) {
 /// A node that shares keys may not have been sent the newer value. And at or below a GC horizon, it may have
 /// forgotten the newer write before the older one arrived, as a follower's repeated set does.
 bool Sources::accepts_newer(crdt::Version version) {
-  return ownership_.owners() != nullptr || version == crdt::Version{} ||
+  return cluster_.ownership.owners() != nullptr || version == crdt::Version{} ||
          version.as_of <= replica_.highest_gc_horizon();
 }
 

@@ -9,7 +9,6 @@
 
 #include "gossip/cluster/cluster_state.hpp"
 #include "gossip/fetch/reach_policy.hpp"
-#include "gossip/link/context.hpp"
 #include "gossip/replication/replica.hpp"
 #include "gossip/replication/sender.hpp"
 
@@ -30,12 +29,7 @@ void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answe
 class Sources : Component {
  public:
   Sources(Context& context, Replica& replica, const ClusterState& cluster, Sender& sender)
-      : Component{context},
-        replica_{replica},
-        ownership_{cluster.ownership},
-        membership_{cluster.membership},
-        peers_{cluster.peers},
-        sender_{sender} {}
+      : Component{context}, replica_{replica}, cluster_{cluster}, sender_{sender} {}
 
   /// Returns the peers to ask for a key, best first. `version` is zero for a key without a stub. With
   /// `has_stalled`, the neighbours only seem silent, because this node has not read from them.
@@ -76,9 +70,7 @@ class Sources : Component {
   [[nodiscard]] bool has_likely_holder(crdt::KeyHash hash, crdt::Version version) const;
 
   Replica& replica_;
-  const Ownership& ownership_;
-  const Membership& membership_;
-  const Peers& peers_;
+  const ClusterState& cluster_;
   Sender& sender_;
   std::map<LinkId, Fetch> unsent_;
   // The last time that data arrived on any link to another region that has since closed.

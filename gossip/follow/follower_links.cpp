@@ -45,7 +45,9 @@ FollowerLinks::Follower* FollowerLinks::find(LinkId link) {
   return found == followers_.end() || found->second.phase == Phase::broken ? nullptr : &found->second;
 }
 
-void FollowerLinks::on_attach(Follower& follower, Hlc floor) {
+void FollowerLinks::on_attach(Now now, Follower& follower, Hlc floor) {
+  // After a stall, this node would serve values that its neighbours have since erased with confirmation.
+  if (cluster_.stalls.is_behind(now)) return close(now, follower, "it is catching up after a stall");
   if (follower.phase != Phase::greeted) return;
   follower.phase = Phase::attaching;
   follower.floor = floor;

@@ -54,7 +54,7 @@ class FollowerLinks : Component {
   /// until take_closed() removes the follower.
   [[nodiscard]] Follower* find(LinkId link);
   [[nodiscard]] bool has(LinkId link) const { return followers_.contains(link); }
-  void on_attach(Follower& follower, Hlc floor);
+  void on_attach(Now now, Follower& follower, Hlc floor);
   void on_noticed(Follower& follower, std::uint64_t epoch);
   void on_sent(Follower& follower, std::size_t bytes);
   void dismiss(Now now, Follower& follower);

@@ -29,10 +29,7 @@ std::uint64_t Serving::number_of(LinkId link, std::uint64_t id) {
 
 void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
   const Errand& errand = call.errand;
-  // After a stall, this node would serve values that its neighbours have since erased with confirmation.
-  if (is<errand::Attach>(errand) && fetcher_.is_behind(now))
-    return followers_.close(now, follower, "it is catching up after a stall");
-  if (is<errand::Attach>(errand)) return followers_.on_attach(follower, call.time);
+  if (is<errand::Attach>(errand)) return followers_.on_attach(now, follower, call.time);
   if (const auto* noticed = std::get_if<errand::Noticed>(&errand))
     return followers_.on_noticed(follower, noticed->epoch);
   if (is<errand::Leave>(errand)) return followers_.dismiss(now, follower);

@@ -8,8 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "gossip/cluster/inflow.hpp"
-#include "gossip/link/context.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 #include "gossip/replication/invitations.hpp"
 #include "gossip/replication/transfers.hpp"
 

@@ -289,25 +289,26 @@ bool CatchUpClient::may_replay(const Link& link) const {
   if (!link.speaks_replays() || !ever_caught_up_ || store_.hides_replicas() ||
       restoration_.summary(link).is_unconfirmed)
     return false;
-  return std::ranges::any_of(membership_.all(), [&](const auto& row) {
-    return row.second.region == link.peer().region && !watermarks_.of(row.first).is_zero();
+  return std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
+    return row.second.region == link.peer().region && !cluster_.watermarks.of(row.first).is_zero();
   });
 }
 
 /// Returns true if the peer is in another region, and this node lacks many of its writes. Such a peer reports
 /// its watermarks seldom, so the clock decides.
 bool CatchUpClient::is_large(const Link& link) const {
-  const WallMs has_until = std::max(watermarks_.of(link.peer().origin).ms(), link.peer().began);
+  const WallMs has_until = std::max(cluster_.watermarks.of(link.peer().origin).ms(), link.peer().began);
   return !link.is_near() && store_.clock().last().ms() - has_until > timing::lag_worth_pushing;
 }
 
 /// Returns true if this peer's catch-up would be large, and would carry writes that other peers also have.
 bool CatchUpClient::lacks_much(const Link& link) const {
-  return !ever_caught_up_ || is_large(link) || std::ranges::any_of(watermarks_.all(), [&](const auto& row) {
-    const auto& [origin, ours] = row;
-    return origin != store_.self() && origin != link.peer().origin &&
-           link.progress.watermarks().find(origin).ms() - ours.ms() > timing::lag_worth_pushing;
-  });
+  return !ever_caught_up_ || is_large(link) ||
+         std::ranges::any_of(cluster_.watermarks.all(), [&](const auto& row) {
+           const auto& [origin, ours] = row;
+           return origin != store_.self() && origin != link.peer().origin &&
+                  link.progress.watermarks().find(origin).ms() - ours.ms() > timing::lag_worth_pushing;
+         });
 }
 
 /// Returns true if the request to this peer must wait for another peer's catch-up. A node that has caught up
@@ -352,7 +353,7 @@ bool CatchUpClient::expects_neighbour(Now now, const Link& peer) const {
     const auto& [origin, watermark] = row;
     if (origin == store_.self() || is_lost_after(now.wall - watermark.ms())) return false;
     if (const Link* link = links_.with(origin)) return link->is_near() && !digests_.has_heard(*link);
-    const Member* member = membership_.find(origin);
+    const Member* member = cluster_.membership.find(origin);
     return member == nullptr || (member->region == options_.region && !member->left);
   });
 }

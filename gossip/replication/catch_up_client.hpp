@@ -5,7 +5,7 @@
 #include <map>
 #include <optional>
 
-#include "gossip/link/context.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 #include "gossip/replication/region_source.hpp"
 #include "gossip/replication/resync.hpp"
 #include "gossip/replication/sender.hpp"
@@ -18,13 +18,12 @@ namespace geolru::gossip {
 /// replays of different writers do not overlap, so they run side by side. A resync costs values, so it begins only when no peer is expected to deliver the missed writes.
 class CatchUpClient : Component {
  public:
-  CatchUpClient(Context& context, Digests& digests, Replica& replica, const Watermarks& watermarks,
-                const Membership& membership, Sender& sender, Restoration& restoration)
+  CatchUpClient(Context& context, Digests& digests, Replica& replica, const ClusterState& cluster,
+                Sender& sender, Restoration& restoration)
       : Component{context},
         digests_{digests},
         replica_{replica},
-        watermarks_{watermarks},
-        membership_{membership},
+        cluster_{cluster},
         sender_{sender},
         restoration_{restoration},
         region_source_{context, digests},
@@ -135,8 +134,7 @@ class CatchUpClient : Component {
 
   Digests& digests_;
   Replica& replica_;
-  const Watermarks& watermarks_;
-  const Membership& membership_;
+  const ClusterState& cluster_;
   Sender& sender_;
   Restoration& restoration_;
   RegionSource region_source_;

@@ -3,8 +3,7 @@
 #pragma once
 
 #include "gossip/cluster/clock_watch.hpp"
-#include "gossip/core/membership.hpp"
-#include "gossip/link/context.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 #include "gossip/replication/replica.hpp"
 #include "gossip/replication/restoration.hpp"
 

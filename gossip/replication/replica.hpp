@@ -9,8 +9,6 @@
 #include "crdt/store/engine_store.hpp"
 #include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
-#include "gossip/core/watermarks.hpp"
-#include "gossip/link/context.hpp"
 
 namespace geolru::gossip {
 

@@ -22,7 +22,6 @@
 #include <utility>
 
 #include "gossip/cluster/cluster_state.hpp"
-#include "gossip/link/context.hpp"
 
 namespace geolru::gossip {
 

@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "gossip/cluster/cluster_state.hpp"
-#include "gossip/link/context.hpp"
 #include "gossip/replication/batch.hpp"
 #include "gossip/replication/digests.hpp"
 #include "gossip/replication/proxy_replays.hpp"

@@ -41,18 +41,19 @@ SteadyMs next_multiple(SteadyMs now, Ms of) { return SteadyMs{now.time_since_epo
 }  // namespace
 
 void Connector::resolve_names(Now now) {
-  for (std::string& name : dialer_.take_resolutions(now.steady)) outbox_.add(Resolve{std::move(name)});
+  for (std::string& name : cluster_.dialer.take_resolutions(now.steady))
+    outbox_.add(Resolve{std::move(name)});
 }
 
 void Connector::dial(Now now) {
   resolve_names(now);
-  const std::vector<Dialer::Due> all = dialer_.due(now.steady);
+  const std::vector<Dialer::Due> all = cluster_.dialer.due(now.steady);
   if (all.empty()) return;
   reset_budgets(now);
   for (const Dialer::Due& due : all) {
     if (const auto until = defer(now, due)) {
-      dialer_.postpone(*until, due.target);
-    } else if (const auto address = dialer_.place_of(now.steady, due.target)) {
+      cluster_.dialer.postpone(*until, due.target);
+    } else if (const auto address = cluster_.dialer.place_of(now.steady, due.target)) {
       if (may_be_shared(due)) defer_shared(now);
       open_link(now, due, *address);
     }
@@ -79,18 +80,18 @@ void Connector::reset_budgets(Now now) {
 
 /// Returns the time until which to postpone a due target, or nullopt if the target should be dialled now.
 std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
-  const Member* member = membership_.find(due.origin);
+  const Member* member = cluster_.membership.find(due.origin);
   const bool is_linked = due.origin != Origin::none && links_.with(due.origin) != nullptr;
-  const bool is_cut = member != nullptr && topology_.is_cut(member->region);
+  const bool is_cut = member != nullptr && cluster_.topology.is_cut(member->region);
   if (is_cut || links_.size() >= limits::links_max) return next_multiple(now.steady, timing::dial_again);
   // A member that has just joined has no watermark here yet, so it would be mistaken for a dead one.
-  const bool is_new = member != nullptr && member->stamp.ms() > peers_.lost_before(now);
+  const bool is_new = member != nullptr && member->stamp.ms() > cluster_.peers.lost_before(now);
   // Dial a seed that seems dead even if no link to it is needed, so that a long partition can heal.
-  const bool seems_dead = !is_new && topology_.standing(now, due.origin) == Standing::gone;
+  const bool seems_dead = !is_new && cluster_.topology.standing(now, due.origin) == Standing::gone;
   // A node without links cannot hear of the successor of a seed that has left, so it dials that seed at once.
   const bool seeks_successor = member != nullptr && member->left && links_.established().empty();
   const bool is_lost_seed = due.is_seed && (seems_dead || seeks_successor);
-  const bool is_unwanted = member != nullptr && !is_lost_seed && !topology_.wants_link_with(*member);
+  const bool is_unwanted = member != nullptr && !is_lost_seed && !cluster_.topology.wants_link_with(*member);
   if (is_linked || is_unwanted) {
     if (!may_be_shared(due) || now.steady < next_shared_)
       return next_multiple(now.steady, is_linked ? timing::dial_again : timing::unwanted_wait);
@@ -112,8 +113,8 @@ std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
 }
 
 bool Connector::is_presumed_dead(Now now, const Dialer::Due& due) const {
-  const Member* member = membership_.find(due.origin);
-  return !due.is_seed && (member == nullptr || peers_.looks_gone(now, *member));
+  const Member* member = cluster_.membership.find(due.origin);
+  return !due.is_seed && (member == nullptr || cluster_.peers.looks_gone(now, *member));
 }
 
 /// Sets the next time to dial a seed that may be a load balancer. The pause grows with the number of members,
@@ -122,7 +123,7 @@ bool Connector::is_presumed_dead(Now now, const Dialer::Due& due) const {
 void Connector::defer_shared(Now now) {
   const Ms by_age =
       std::clamp(now.steady - started_at_, timing::shared_dial_first, timing::shared_dial_again);
-  const Ms pause = std::max(by_age, Ms{1'000} * static_cast<int>(membership_.size()));
+  const Ms pause = std::max(by_age, Ms{1'000} * static_cast<int>(cluster_.membership.size()));
   next_shared_ = now.steady + pause / 2 +
                  Ms{static_cast<Ms::rep>(random_.below(static_cast<std::uint64_t>(pause.count())))};
 }
@@ -130,7 +131,7 @@ void Connector::defer_shared(Now now) {
 /// Returns true if the target is a seed that may be a load balancer, because the member that last answered
 /// there advertises a different address.
 bool Connector::may_be_shared(const Dialer::Due& due) const {
-  const Member* member = membership_.find(due.origin);
+  const Member* member = cluster_.membership.find(due.origin);
   return due.is_seed && member != nullptr && member->address != due.target;
 }
 
@@ -138,29 +139,29 @@ void Connector::open_link(Now now, const Dialer::Due& due, const Address& addres
   const LinkId id = links_.next_id();
   links_.add(id, {now.steady,
                   address,
-                  {.as = due.is_seed ? dialer_.seed_at(due.target) : due.target,
+                  {.as = due.is_seed ? cluster_.dialer.seed_at(due.target) : due.target,
                    .expected = due.origin,
                    .presumed_dead = is_presumed_dead(now, due)}});
-  dialer_.dialled(due.target, id);
+  cluster_.dialer.dialled(due.target, id);
   outbox_.add(Dial{id, address});
 }
 
 void Connector::on_established(Now now, Link& link) {
-  const Member* expected = membership_.find(link.session.dialled().expected);
-  const auto target = dialer_.target_of(link.id);
+  const Member* expected = cluster_.membership.find(link.session.dialled().expected);
+  const auto target = cluster_.dialer.target_of(link.id);
   const bool is_wrong_node = expected != nullptr && expected->origin != link.peer().origin &&
                              !expected->left && expected->name != link.peer().name &&
                              target == expected->address;
   if (!is_wrong_node) {
-    dialer_.succeeded(link.id, link.peer().origin);
+    cluster_.dialer.succeeded(link.id, link.peer().origin);
     // If the peer advertises an address other than the seed that was dialled, the seed may be a load
     // balancer. Allow further dials of the seed, which may reach other nodes.
-    if (!dialer_.seed_of(link.id).empty() && target != link.peer().address)
-      dialer_.release(now.steady + timing::dial_again, link.id);
+    if (!cluster_.dialer.seed_of(link.id).empty() && target != link.peer().address)
+      cluster_.dialer.release(now.steady + timing::dial_again, link.id);
     return;
   }
-  topology_.failed(expected->origin, now.steady);
-  if (const auto wait = dialer_.misled(now.steady, link.id)) {
+  cluster_.topology.failed(expected->origin, now.steady);
+  if (const auto wait = cluster_.dialer.misled(now.steady, link.id)) {
     outbox_.log(now, Severity::info, Topic::led_astray, link, "at ", expected->address, " answers ",
                 Quoted{link.peer().name}, ", not ", Quoted{expected->name}, ": it is dialled again in ",
                 *wait);
@@ -168,12 +169,12 @@ void Connector::on_established(Now now, Link& link) {
 }
 
 void Connector::forget_addresses(Now now) {
-  if (std::exchange(addresses_hash_, membership_.hash()) == membership_.hash()) return;
+  if (std::exchange(addresses_hash_, cluster_.membership.hash()) == cluster_.membership.hash()) return;
   std::set<std::string> addresses;
-  for (const auto& [origin, member] : membership_.all()) {
+  for (const auto& [origin, member] : cluster_.membership.all()) {
     if (!member.left) addresses.insert(member.address);
   }
-  dialer_.keep_only(now.steady, addresses);
+  cluster_.dialer.keep_only(now.steady, addresses);
 }
 
 Link* Connector::link_to_drop(const Address& remote) const {

@@ -4,21 +4,15 @@
 
 #include <optional>
 
-#include "gossip/cluster/dialer.hpp"
-#include "gossip/cluster/topology.hpp"
-#include "gossip/liveness/peers.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 
 namespace geolru::gossip {
 
 class Connector : Component {
  public:
-  Connector(Context& context, Now now, const Membership& membership, Dialer& dialer, Topology& topology,
-            const Peers& peers)
+  Connector(Context& context, Now now, ClusterState& cluster)
       : Component{context},
-        membership_{membership},
-        dialer_{dialer},
-        topology_{topology},
-        peers_{peers},
+        cluster_{cluster},
         started_at_{now.steady},
         next_shared_{now.steady + timing::shared_dial_first} {}
 
@@ -48,10 +42,7 @@ class Connector : Component {
   [[nodiscard]] bool is_presumed_dead(Now now, const Dialer::Due& due) const;
   void open_link(Now now, const Dialer::Due& due, const Address& address);
 
-  const Membership& membership_;
-  Dialer& dialer_;
-  Topology& topology_;
-  const Peers& peers_;
+  ClusterState& cluster_;
   std::uint64_t addresses_hash_ = 0;  // Hash of the membership at the last forget_addresses().
   SteadyMs next_unknown_seed_{};      // Earliest time to dial another seed that is not a known member.
   SteadyMs started_at_;

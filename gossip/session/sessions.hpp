@@ -33,7 +33,7 @@ class Sessions : Component {
         leases_{leases},
         fetcher_{fetcher},
         fetch_server_{fetch_server},
-        connector_{context, now, cluster.membership, cluster.dialer, cluster.topology, cluster.peers},
+        connector_{context, now, cluster},
         departure_{context, cluster},
         health_{context, cluster} {}
 
