@@ -64,6 +64,7 @@ void Absences::note_silence(WallMs time, bool has_stalled) {
     region.heard = has_left || is_current ? newest[name] : std::max(region.heard, newest[name]);
     region.is_witnessed = is_current || (region.is_witnessed && !has_left && (region.since || !has_stalled));
     const bool is_absent = region.heard != WallMs{} && is_suspect_after(time - region.heard);
+    region.is_inherited = region.is_inherited && is_absent;
     if (is_absent) region.missed_at = time;
     region.since = is_absent ? std::optional{region.since.value_or(region.heard)} : std::nullopt;
   }
@@ -98,9 +99,13 @@ void Absences::forget_ended(WallMs time) {
 
 void Absences::inherit(const AbsentRegions& named) {
   for (const auto& [name, since] : named) {
-    if (name == options_.region || regions_.contains(name) || regions_.size() >= limits::members_max)
-      continue;
-    regions_[name] = {{Hlc::at(since)}, since, since};
+    if (name == options_.region || regions_.size() >= limits::members_max) continue;
+    Region& region = regions_[name];
+    if (region.is_witnessed) continue;
+    if (region.acknowledged.is_zero()) region.acknowledged = Hlc::at(since);
+    region.heard = std::max(region.heard, since);
+    region.since = since;
+    region.is_witnessed = region.is_inherited = true;
   }
 }
 

@@ -28,6 +28,7 @@ class Absences : Component {
     /// This node was up to date with the region, and has not stalled since. Otherwise an absence may only mean that
     /// this node has yet to catch up.
     bool is_witnessed = false;
+    bool is_inherited = false;  ///< A peer has witnessed the absence in place of this node.
   };
   using Regions = std::map<std::string, Region, std::less<>>;
 

@@ -50,10 +50,13 @@ void RowSweep::watch(Now now) {
         loss.restarted_at = std::min(loss.restarted_at, member->began);
     }
   }
+  const bool was_ready = std::exchange(is_ready_, cluster_.lifecycle.is_ready(now));
   const Absences::Regions& regions = cluster_.absences.regions();
   for (const auto& [name, region] : regions) {
     if (!region.is_witnessed) continue;
-    if (region.since && !losses_.contains(name)) losses_[name] = note_loss(name, *region.since, time);
+    // Until this node has its copy, it does not know which writes of the region had arrived before the loss.
+    if (region.since && (!losses_.contains(name) || !was_ready))
+      losses_[name] = note_loss(name, region, time);
     if (region.since || !losses_.contains(name) || !cluster_.freshness.is_caught_up(now)) continue;
     Loss& loss = ended_.emplace_back(losses_.extract(name).mapped());
     loss.sweep_at = now.steady + store_.options().key_rules.period;
@@ -69,16 +72,24 @@ void RowSweep::watch(Now now) {
 }
 
 /// Members that have left, or fell silent long before the region, do not move the beginning of the loss.
-RowSweep::Loss RowSweep::note_loss(std::string_view region, WallMs heard, WallMs time) {
+RowSweep::Loss RowSweep::note_loss(std::string_view region, const Absences::Region& absence, WallMs time) {
+  const WallMs heard = absence.since.value_or(absence.heard);
   Loss loss{.since = heard, .noticed_at = time};
   for (const auto& [origin, member] : cluster_.membership.all()) {
     if (member.region != region || origin == store_.self()) continue;
     crdt::raise_stamp(known_at_loss_, origin, store_.newest(origin));
-    if (member.began > heard) loss.restarted_at = std::min(loss.restarted_at, member.began);
+    if (member.began > absence.heard) loss.restarted_at = std::min(loss.restarted_at, member.began);
     const WallMs watermark = cluster_.watermarks.of(origin).ms();
     if (!member.left && heard - watermark <= timing::acknowledgement_margin)
       loss.since = std::min(loss.since, watermark);
   }
+  // The members that wrote before this node started may all have been replaced.
+  const auto has_written = [&](const auto& row) {
+    return crdt::find_stamp(known_at_loss_, row.first).is_zero() &&
+           store_.newest(row.first).ms() > loss.since;
+  };
+  loss.has_this_side_written =
+      absence.is_inherited && std::ranges::any_of(cluster_.watermarks.all(), has_written);
   return loss;
 }
 

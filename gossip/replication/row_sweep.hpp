@@ -2,7 +2,7 @@
 // it. Such a value may come from a replica that had stopped, and yet beat the other side's erase of its key.
 // Not thread-safe: the engine serialises all calls.
 //
-// A region is *lost* when this node witnesses its absence (see Absences). One period after this node has
+// A region is *lost* when this node witnesses or inherits its absence (see Absences). One period after this node has
 // caught up with it, a scan erases the values that were set since the loss. That costs loads in all regions,
 // so it is paced, and needs writes on both sides. An outage therefore erases nothing.
 #pragma once
@@ -44,7 +44,7 @@ class RowSweep : Component {
   using Members = Peers::Members;
 
   void watch(Now now);
-  [[nodiscard]] Loss note_loss(std::string_view region, WallMs heard, WallMs time);
+  [[nodiscard]] Loss note_loss(std::string_view region, const Absences::Region& absence, WallMs time);
   [[nodiscard]] bool has_this_side_written(const Members& members, const Loss& loss);
   [[nodiscard]] bool has_written_while_lost(const Members& members, std::string_view region,
                                             const Loss& loss);
@@ -55,6 +55,7 @@ class RowSweep : Component {
   Replica& replica_;
   const Invitations& invitations_;
   SteadyMs watched_at_{};
+  bool is_ready_ = false;                            // As of the last call of watch().
   std::map<std::string, Loss, std::less<>> losses_;  // By region, until this node has caught up with it.
   std::deque<Loss> ended_;  // The losses whose sweep is not yet due, or waits for a running scan.
   Stamps known_at_loss_;    // The newest write of each lost member that had arrived.

@@ -68,6 +68,29 @@ TEST_CASE_METHOD(TwoRegionsWithRows,
   CHECK(rows() == 10);
 }
 
+TEST_CASE_METHOD(TwoRegionsWithRows, "sweep: members that start during a cut inherit it", "[rules]") {
+  wires.set(near, "row of before", "kept");
+  wires.run(5s);
+  wires.cut(near, far);
+  wires.run(5s);
+  set_rows(10);
+  const bool has_far_written = GENERATE(false, true);
+  if (has_far_written) wires.erase(far, "other");
+  wires.run(GENERATE(5s, 400s));
+  Wires::Node& next_near = wires.add(joining({&near}, setup_in("near")));
+  wires.cut(next_near, far);
+  Wires::Node& next_far = wires.add(joining({&far, &next_near}, setup_in("far")));
+  wires.cut(next_far, near);
+  wires.cut(next_far, next_near);
+  wires.run(2s);
+  for (Wires::Node* old : {&near, &far}) wires.act(*old, [](Engine& engine, Now now) { engine.leave(now); });
+  wires.run(5s);
+  REQUIRE(next_near.store->stats().live == 11);
+  wires.heal();
+  wires.run(30s);
+  CHECK(next_far.store->stats().live == (has_far_written ? 1 : 11));
+}
+
 struct ForgetfulPair {
   static Setup with_rules() {
     Setup setup;
