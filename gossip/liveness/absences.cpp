@@ -3,13 +3,21 @@
 #include <set>
 
 namespace geolru::gossip {
+namespace {
+
+bool has_expired(const Absences::Awaited& peer, WallMs horizon) {
+  return !peer.is_member && !peer.is_linked && peer.acknowledged.ms() < horizon;
+}
+
+}  // namespace
 
 void Absences::on_round(Now now, const Stalls& stalls) {
   const WallMs time = store_.clock().now(now.wall);
   note_members();
   note_links();
   note_silence(time, stalls.last(now, Stalls::regions).until > std::exchange(updated_at_, now.steady));
-  forget_ended(time);
+  forget_neighbours(time - store_.options().retention());
+  forget_regions(time, time - store_.options().retention());
 }
 
 void Absences::note_members() {
@@ -33,7 +41,12 @@ void Absences::note_members() {
     if (awaited.acknowledged.is_zero())
       awaited = {.acknowledged = std::max(Hlc::at(member.began), watermarks_.of(origin)),
                  .is_guessed = !is_near};
-    if (is_near) neighbours_[origin].address = member.address;
+    if (is_near) {
+      Neighbour& neighbour = neighbours_[origin];
+      neighbour.address = member.address;
+      if (const Link* const link = links_.with(origin)) neighbour.identity = link->peer().identity;
+      if (member.left) neighbour.identity = 0;
+    }
     awaited.is_member = true;
   }
   for (Region* region : left) region->acknowledged = region->is_member ? region->acknowledged : Hlc{};
@@ -70,7 +83,7 @@ void Absences::note_silence(WallMs time, bool has_stalled) {
   }
 }
 
-void Absences::forget_ended(WallMs time) {
+void Absences::forget_neighbours(WallMs horizon) {
   std::set<std::string_view> taken;
   if (const Member* own = membership_.find(store_.self())) taken.insert(own->address);
   std::size_t linked = 1;
@@ -82,15 +95,26 @@ void Absences::forget_ended(WallMs time) {
   std::erase_if(neighbours_, [&](const auto& row) {
     return !row.second.is_linked && !row.second.address.empty() && taken.contains(row.second.address);
   });
-  const WallMs horizon = time - store_.options().retention();
-  const auto has_expired = [&](const Awaited& each, bool is_in_haste) {
-    return !each.is_member && !each.is_linked && (is_in_haste || each.acknowledged.ms() < horizon);
-  };
   const bool drops_all = 2 * linked > neighbours_.size() + 1 || neighbours_.size() > limits::members_max;
-  std::erase_if(neighbours_, [&](const auto& row) { return has_expired(row.second, drops_all); });
+  std::erase_if(neighbours_, [&](const auto& row) {
+    if (!has_expired(row.second, drops_all ? WallMs::max() : horizon)) return false;
+    if (row.second.identity != 0 && presumed_dead_.size() < limits::members_max)
+      presumed_dead_.emplace(row.second.identity, row.second);
+    return true;
+  });
+  if (presumed_dead_.empty()) return;
+  if (store_.stats().reserve_bytes >= store_.options().reserve_bytes / 2) presumed_dead_.clear();
+  std::erase_if(presumed_dead_, [&](const auto& row) { return has_expired(row.second, horizon); });
+  for (const auto& [origin, neighbour] : neighbours_) {
+    if (neighbour.is_linked) presumed_dead_.erase(neighbour.identity);
+  }
+}
+
+void Absences::forget_regions(WallMs time, WallMs horizon) {
   const bool is_full = regions_.size() > limits::members_max;
   for (auto& [name, region] : regions_)
-    region.acknowledged = has_expired(region, is_full) ? Hlc{} : region.acknowledged;
+    region.acknowledged =
+        has_expired(region, is_full ? WallMs::max() : horizon) ? Hlc{} : region.acknowledged;
   // An absence is reported for a day, however short `max_ttl` is.
   std::erase_if(regions_, [&](const auto& row) {
     return row.second.acknowledged.is_zero() && (is_full || time - row.second.heard > std::chrono::days{1});
@@ -122,7 +146,7 @@ AbsentRegions Absences::for_digest() const {
   return named;
 }
 
-std::optional<Hlc> Absences::acknowledged() const {
+std::optional<Hlc> Absences::acknowledged(bool counts_dead) const {
   std::optional<Hlc> least;
   const auto include = [&](const Awaited& each) {
     const Hlc safe =
@@ -131,6 +155,9 @@ std::optional<Hlc> Absences::acknowledged() const {
   };
   for (const auto& [origin, neighbour] : neighbours_) include(neighbour);
   for (const auto& [name, region] : regions_) include(region);
+  for (const auto& [identity, neighbour] : presumed_dead_) {
+    if (counts_dead) include(neighbour);
+  }
   return least;
 }
 

@@ -4,9 +4,9 @@
 // A region is *absent* while none of its other members has a recent watermark. Digests name such regions, so a node
 // that starts during a cut inherits them. Stubs are kept for these peers while they have no link:
 //   - a region, until all its members have left or its values have expired;
-//   - a neighbour, until it leaves or a newer process has its address. Once its membership record has expired, it
-//     counts only while this node is not linked with most of the region. So a crash does not tie up the reserve for
-//     long, and a returning minority does not empty the majority.
+//   - a neighbour, until it leaves or a newer process has its address. Once its membership record has expired and this
+//     node is linked with most of the region, it is presumed dead. It then counts only if it has a name, until that
+//     name returns or half of the reserve is used. So a returning minority does not empty the majority.
 #pragma once
 
 #include "gossip/liveness/stalls.hpp"
@@ -42,23 +42,27 @@ class Absences : Component {
   /// Returns all records, including that of this node's own region.
   [[nodiscard]] const Regions& regions() const { return regions_; }
   /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
-  [[nodiscard]] std::optional<Hlc> acknowledged() const;
+  /// `counts_dead` includes the neighbours that may use only half of the reserve.
+  [[nodiscard]] std::optional<Hlc> acknowledged(bool counts_dead) const;
 
  private:
   struct Neighbour : Awaited {
     Address address;
+    std::uint64_t identity = 0;  // Stands for its name. Zero if it has none, or has said goodbye.
   };
 
   void note_members();
   void note_links();
   void note_silence(WallMs time, bool has_stalled);
-  void forget_ended(WallMs time);
+  void forget_neighbours(WallMs horizon);
+  void forget_regions(WallMs time, WallMs horizon);
 
   const Watermarks& watermarks_;
   const Membership& membership_;
   const Peers& peers_;
   Regions regions_;
   std::map<Origin, Neighbour> neighbours_;
+  std::map<std::uint64_t, Awaited> presumed_dead_;  // The named neighbours that have expired, by identity.
   SteadyMs updated_at_{};
 };
 

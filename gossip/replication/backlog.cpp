@@ -78,9 +78,9 @@ void Backlog::on_link_lost(Now now, const Link& link) {
 }
 
 /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
-std::optional<Hlc> Backlog::acknowledged_by_absent() const {
+std::optional<Hlc> Backlog::acknowledged_by_absent(bool counts_dead) const {
   if (awaits_diallers_) return Hlc{};
-  const std::optional<Hlc> least = cluster_.absences.acknowledged();
+  const std::optional<Hlc> least = cluster_.absences.acknowledged(counts_dead);
   return search_ ? std::min(least.value_or(search_->acknowledged), search_->acknowledged) : least;
 }
 

@@ -29,8 +29,10 @@ class Backlog : Component {
   void update_acknowledged(Now now);
   /// Called when a link closes.
   void on_link_lost(Now now, const Link& link);
-  /// Returns true if the store keeps stubs for a peer that has no link.
-  [[nodiscard]] bool is_peer_absent() const { return acknowledged_by_absent().has_value(); }
+  /// Returns true if the whole reserve may fill with stubs for a peer that has no link.
+  [[nodiscard]] bool is_peer_absent() const {
+    return acknowledged_by_absent(/*counts_dead=*/false).has_value();
+  }
   /// Tells the store which changes all links have sent. Called every round, and when links or roles change.
   void update_streamed(Now now);
   /// Called after links have sent changes. Frees the evicted values that were kept only to be sent.
@@ -52,7 +54,7 @@ class Backlog : Component {
   };
 
   void note_strangers(Now now);
-  [[nodiscard]] std::optional<Hlc> acknowledged_by_absent() const;
+  [[nodiscard]] std::optional<Hlc> acknowledged_by_absent(bool counts_dead = true) const;
   [[nodiscard]] Stamps acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc needed);
 
   const ClusterState& cluster_;

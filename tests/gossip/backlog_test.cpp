@@ -268,6 +268,53 @@ TEST_CASE_METHOD(Cluster, "backlog: a member that is gone does not tie up the re
   CHECK(reserve_of(tiny) == 0);
 }
 
+/// A region of three named members, one of which has been cut off for longer than its membership record lasts.
+struct LongCut : Cluster {
+  static Setup named(std::uint64_t identity) {
+    Setup setup = small("a");
+    setup.engine.identity = identity;
+    return setup;
+  }
+  LongCut() {
+    run(5s);
+    wires.cut(absent, first);
+    wires.cut(absent, second);
+    run(1s);
+    write_values(absent);
+    erase_many(first);
+    run(6min);
+  }
+  Node& first = wires.add(named(1));
+  Node& second = wires.add(joining({&first}, named(2)));
+  Node& absent = wires.add(joining({&first}, named(3)));
+};
+
+TEST_CASE_METHOD(LongCut, "backlog: a named neighbour keeps its logins through a long cut", "[backlog]") {
+  wires.heal();
+  run(30s);
+  for (const Node* node : {&first, &second, &absent}) {
+    CHECK(values_of(*node) == 100);
+    CHECK(reserve_of(*node) == 0);
+  }
+}
+
+TEST_CASE_METHOD(LongCut, "backlog: a dead neighbour holds stubs until its name returns", "[backlog]") {
+  const std::uint64_t name = GENERATE(3U, 4U);
+  wires.cut(absent, wires.add(joining({&first}, named(name))));
+  run(20s);
+  CHECK((reserve_of(first) == 0) == (name == 3));
+}
+
+TEST_CASE_METHOD(LongCut, "backlog: a dead neighbour uses at most half of the reserve", "[backlog]") {
+  for (int i = 0; i < 15; ++i) {
+    erase_many(first);
+    run(2s);
+    CHECK(reserve_of(first) < std::size_t{1} << 19);
+  }
+  CHECK(reserve_of(first) == 0);
+  CHECK_FALSE(first.logged("three quarters"));
+}
+
 TEST_CASE_METHOD(Cluster, "backlog: a burst larger than its node reaches a neighbour with room",
                  "[backlog]") {
   // The first burst fits the change ring, the second overruns it, and the values of the third travel in pieces.
