@@ -74,6 +74,20 @@ Dialer::Seeds Dialer::seeds(const std::set<std::string_view>& known) const {
   return seeds;
 }
 
+std::set<std::string> Dialer::unreached_seeds(SteadyMs since, const Membership& members) const {
+  std::set<std::string_view> known;
+  for (const auto& [origin, member] : members.all()) known.insert(member.address);
+  std::set<std::string> seeds = dns_.unresolved_seeds(since);
+  for (const auto& [address, target] : targets_) {
+    if (target.seed.empty()) continue;
+    seeds.insert(target.seed);
+    if (target.failing_since > since || known.contains(address) || members.find(target.origin) != nullptr)
+      known.insert(target.seed);
+  }
+  std::erase_if(seeds, [&](const std::string& seed) { return known.contains(seed); });
+  return seeds;
+}
+
 Origin Dialer::expected_at(const std::string& address) const {
   const auto it = targets_.find(address);
   return it == targets_.end() ? Origin::none : it->second.origin;
@@ -108,6 +122,7 @@ void Dialer::keep_only(SteadyMs now, const std::set<std::string>& members) {
 void Dialer::dialled(const std::string& target, LinkId link) {
   deadline_.reset();
   targets_[target].link = link;
+  targets_[target].has_answered = false;
   dialled_[link] = target;
 }
 
@@ -128,6 +143,8 @@ void Dialer::succeeded(LinkId link, Origin origin) {
   if (!dialled_.contains(link)) return;
   Target& target = targets_.at(dialled_.at(link));
   target.origin = origin;
+  target.has_answered = true;
+  target.failing_since = SteadyMs::max();
   target.failures = target.misled = 0;
   target.backoff_until = target.dead_backoff_until = {};
 }
@@ -150,6 +167,7 @@ void Dialer::release(SteadyMs next, LinkId link) {
 std::optional<Ms> Dialer::misled(SteadyMs now, LinkId link) {
   Target* target = detach(link);
   if (target == nullptr) return std::nullopt;
+  target->failing_since = SteadyMs::max();
   const Ms wait = misled_retry.jittered(target->misled++, random_);
   target->next = target->backoff_until = target->dead_backoff_until = now + wait;
   lower_deadline(target->next);
@@ -171,6 +189,7 @@ void Dialer::offended(SteadyMs now, LinkId link, Origin peer) {
 void Dialer::ended(SteadyMs now, LinkId link, bool refused) {
   Target* target = detach(link);
   if (target == nullptr) return;
+  if (!target->has_answered) target->failing_since = std::min(target->failing_since, now);
   target->next = target->backoff_until =
       now + (refused ? refused_wait : dial_retry.jittered(target->failures, random_));
   target->dead_backoff_until =

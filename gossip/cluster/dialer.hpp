@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "gossip/cluster/dns_cache.hpp"
+#include "gossip/core/membership.hpp"
 
 namespace geolru::gossip {
 
@@ -32,6 +33,9 @@ class Dialer {
   };
   /// Returns whether an unknown node may be behind the seeds, given the addresses of the `known` members.
   [[nodiscard]] Seeds seeds(const std::set<std::string_view>& known) const;
+  /// Returns the seeds that no dial or lookup has reached since `since`, and that name no known member. One address
+  /// suffices for a seed, also if it leads to this node.
+  [[nodiscard]] std::set<std::string> unreached_seeds(SteadyMs since, const Membership& members) const;
   [[nodiscard]] Origin expected_at(const std::string& address) const;
   /// Called when a member's record has expired. Its address is still dialled for an hour, so that the nodes
   /// reconnect after a long partition. At most limits::lost_addresses_max addresses are kept, the newest.
@@ -81,10 +85,12 @@ class Dialer {
     SteadyMs next{};                // Time of the next dial.
     SteadyMs backoff_until{};       // dial_soon() does not schedule a dial before this time.
     SteadyMs dead_backoff_until{};  // End of the longer back-off for a member that is presumed dead.
+    SteadyMs failing_since = SteadyMs::max();  // The first of the failed dials in a row.
     unsigned failures = 0;
     unsigned misled = 0;    // Number of consecutive dials that reached the wrong node.
     unsigned offences = 0;  // Number of recent protocol errors.
     SteadyMs offended_at{};
+    bool has_answered = false;  // The last dial has led to a link.
     std::optional<LinkId> link;
   };
 

@@ -20,10 +20,19 @@ bool DnsCache::has_unresolved_seed() const {
   return std::ranges::any_of(seeds_, [](const auto& seed) { return !seed.second.has_resolved; });
 }
 
+std::set<std::string> DnsCache::unresolved_seeds(SteadyMs since) const {
+  std::set<std::string> names;
+  for (const auto& [name, seed] : seeds_) {
+    if (!seed.has_resolved && seed.first_ended_at <= since) names.insert(name);
+  }
+  return names;
+}
+
 void DnsCache::resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses,
                         Random& random) {
   if (const auto seed = seeds_.find(name); seed != seeds_.end()) {
     Seed& known = seed->second;
+    known.first_ended_at = std::min(known.first_ended_at, now);
     known.failures = addresses.empty() ? known.failures + 1 : 0;
     known.has_resolved = known.has_resolved || !addresses.empty();
     known.next = now + (addresses.empty() ? lookup_retry.jittered(known.failures, random) : seed_refresh);

@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,8 @@ class DnsCache {
   [[nodiscard]] bool is_seed(const std::string& name) const { return seeds_.contains(name); }
   /// Returns true if some seed has never resolved to an address.
   [[nodiscard]] bool has_unresolved_seed() const;
+  /// Returns the seeds that have never resolved, and whose first lookup failed by `since`.
+  [[nodiscard]] std::set<std::string> unresolved_seeds(SteadyMs since) const;
   void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses, Random& random);
   /// Returns the next untried address of a member's name. If none is left, queues a lookup instead.
   [[nodiscard]] std::optional<Address> next_address(const std::string& name);
@@ -35,6 +38,7 @@ class DnsCache {
   struct Seed {
     SteadyMs next{};  // Time of the next lookup.
     unsigned failures = 0;
+    SteadyMs first_ended_at = SteadyMs::max();
     bool has_resolved = false;
   };
   std::map<std::string, Seed> seeds_;

@@ -13,14 +13,14 @@ bool has_expired(const Absences::Awaited& peer, WallMs horizon) {
 
 void Absences::on_round(Now now, const Stalls& stalls) {
   const WallMs time = store_.clock().now(now.wall);
-  note_members();
+  note_members(now);
   note_links();
   note_silence(time, stalls.last(now, Stalls::regions).until > std::exchange(updated_at_, now.steady));
   forget_neighbours(time - store_.options().retention());
   forget_regions(time, time - store_.options().retention());
 }
 
-void Absences::note_members() {
+void Absences::note_members(Now now) {
   for (auto& [origin, neighbour] : neighbours_) neighbour.is_member = neighbour.is_linked = false;
   for (auto& [name, region] : regions_) region.is_member = region.is_linked = false;
   const Member* own = membership_.find(store_.self());
@@ -46,6 +46,9 @@ void Absences::note_members() {
       neighbour.address = member.address;
       if (const Link* const link = links_.with(origin)) neighbour.identity = link->peer().identity;
       if (member.left) neighbour.identity = 0;
+      const PeerState state = peers_.state_of(now, origin);
+      neighbour.unlinked_since = neighbour.unlinked_since.value_or(now.wall);
+      if (state == PeerState::linked || state == PeerState::unreachable) neighbour.unlinked_since.reset();
     }
     awaited.is_member = true;
   }
@@ -144,6 +147,16 @@ AbsentRegions Absences::for_digest() const {
                            region.lacks_link() ? region.acknowledged.ms() : WallMs::max());
   }
   return named;
+}
+
+Peers::Members Absences::unlinked_neighbours() const {
+  Peers::Members members;
+  for (const auto& [origin, neighbour] : neighbours_) {
+    const Member* const member = membership_.find(origin);
+    if (member == nullptr || member->left || member->address.empty() || !neighbour.unlinked_since) continue;
+    if (watermarks_.of(origin).ms() >= suspect_at(*neighbour.unlinked_since)) members.push_back(member);
+  }
+  return members;
 }
 
 std::optional<Hlc> Absences::acknowledged(bool counts_dead) const {

@@ -41,6 +41,8 @@ class Absences : Component {
   [[nodiscard]] AbsentRegions for_digest() const;
   /// Returns all records, including that of this node's own region.
   [[nodiscard]] const Regions& regions() const { return regions_; }
+  /// Returns the neighbours that listen, and have kept running for some seconds without being heard directly.
+  [[nodiscard]] Peers::Members unlinked_neighbours() const;
   /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
   /// `counts_dead` includes the neighbours that may use only half of the reserve.
   [[nodiscard]] std::optional<Hlc> acknowledged(bool counts_dead) const;
@@ -48,10 +50,11 @@ class Absences : Component {
  private:
   struct Neighbour : Awaited {
     Address address;
-    std::uint64_t identity = 0;  // Stands for its name. Zero if it has none, or has said goodbye.
+    std::uint64_t identity = 0;            // Stands for its name. Zero if it has none, or has said goodbye.
+    std::optional<WallMs> unlinked_since;  // Since when it is not heard directly, and not unreachable.
   };
 
-  void note_members();
+  void note_members(Now now);
   void note_links();
   void note_silence(WallMs time, bool has_stalled);
   void forget_neighbours(WallMs horizon);

@@ -8,6 +8,11 @@ namespace {
 /// How long a refused handshake is reported as a problem. Retries come every 10 s, and renew the report.
 constexpr Ms refusal_shown_for{30'000};
 
+/// A node that has links reports a seed only after this long, since members start one by one.
+constexpr Ms seed_patience{30'000};
+
+Words and_more(std::size_t count) { return count > 1 ? Words{" (and ", count - 1, " more)"} : Words{}; }
+
 template <typename... Parts>
 void add_problem(std::vector<Problem>& problems, const char* code, const Parts&... parts) {
   problems.push_back({.code = code, .text = Words{parts...}.text()});
@@ -49,6 +54,19 @@ void HealthMonitor::add_link_problems(Now now, std::vector<Problem>& problems) c
     }
     add_problem(problems, "seed_unreachable", *seed_failure_,
                 "; this node has no link, so check that a seed is running and reachable at that address");
+  } else if (const auto seeds =
+                 cluster_.dialer.unreached_seeds(now.steady - seed_patience, cluster_.membership);
+             !seeds.empty()) {
+    add_problem(problems, "seed_unreachable", "the seed ", Quoted{*seeds.begin()}, and_more(seeds.size()),
+                " has not been reached for ", seed_patience,
+                " and belongs to no known member, so the cluster may be split; check the firewall, the "
+                "cluster name and the credentials, or remove a seed that is gone for good");
+  }
+  if (const Peers::Members unlinked = cluster_.absences.unlinked_neighbours(); !unlinked.empty()) {
+    add_problem(problems, "neighbour_unlinked", "the neighbour ", Quoted{unlinked.front()->name}, " at ",
+                Quoted{unlinked.front()->address}, and_more(unlinked.size()),
+                " is running, but has no working link with this node, so its writes arrive late and "
+                "confirmations skip it; check the network and the firewall between the two");
   }
 }
 

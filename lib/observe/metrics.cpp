@@ -31,7 +31,8 @@ constexpr std::string_view known_problems[] = {"seed_unreachable",
                                                "follower_slow",
                                                "writes_lost",
                                                "source_behind",
-                                               "reserve_low"};
+                                               "reserve_low",
+                                               "neighbour_unlinked"};
 
 /// Returns the length of the UTF-8 sequence at the start of `text`, or 0 if that sequence is invalid.
 std::size_t utf8_sequence_length(std::string_view text) {

@@ -176,3 +176,53 @@ TEST_CASE("members: the lag of a member is unknown until its first watermark", "
   REQUIRE(members.size() == 2);
   for (const MemberView& member : members) CHECK(member.lag.has_value() == member.self);
 }
+
+TEST_CASE("health: a linked node reports a seed that it has not reached for 30 s", "[health]") {
+  Wires wires;
+  auto& first = wires.add();
+  auto& far = wires.add(in_region("far"));
+  wires.names["far:7400"] = GENERATE(false, true) ? std::vector{far.address()} : std::vector<Address>{};
+  auto& node = wires.add({.engine = {.seeds = {first.address(), "far:7400"}}});
+  wires.cut(node, far);
+  wires.run(29s);
+  CHECK(codes_of(wires, node).empty());
+  wires.run(8s);
+  REQUIRE(codes_of(wires, node) == Codes{"seed_unreachable"});
+  CHECK(health_of(wires, node).problems[0].text.find("far:7400") != std::string::npos);
+  CHECK(health_of(wires, node).ready);
+  wires.names["far:7400"] = {far.address()};
+  wires.heal();
+  wires.run(60s);
+  CHECK(codes_of(wires, node).empty());
+}
+
+TEST_CASE("health: seeds may name this node, or one member in several ways", "[health]") {
+  Wires wires;
+  auto& first = wires.add();
+  wires.names["both-families:7400"] = {"10.7.7.7:7400", "10.8.8.8:7400"};
+  auto& node = wires.add({.engine = {.seeds = {first.address(), "both-families:7400", "10.6.6.6:7400"}}});
+  wires.balancers["10.8.8.8:7400"] = {&first};
+  wires.balancers["10.6.6.6:7400"] = {&node};
+  for (int i = 0; i < 20; ++i) {
+    wires.run(10s);
+    CHECK(codes_of(wires, node).empty());
+  }
+}
+
+TEST_CASE("health: a neighbour is unlinked only while it is heard of", "[health]") {
+  Wires wires;
+  auto& first = wires.add();
+  auto &second = wires.add(joining({&first})), &third = wires.add(joining({&first}));
+  wires.run(5s);
+  const bool is_dead = GENERATE(false, true);
+  wires.cut(second, third);
+  if (is_dead) wires.cut(first, third);
+  const auto is_reported = [&] {
+    return std::ranges::count(codes_of(wires, second), "neighbour_unlinked") != 0;
+  };
+  CHECK(wires.run_until(is_reported, 20s) == !is_dead);
+  CHECK(health_of(wires, second).ready);
+  wires.heal();
+  wires.run(30s);
+  CHECK(codes_of(wires, second).empty());
+}

@@ -10,7 +10,8 @@ namespace geolru {
 /// A condition that an operator should look at. The cache keeps serving meanwhile.
 struct Problem {
   /// A stable word for alerts. Later versions may add more.
-  ///   - `seed_unreachable`: the node has no link, and a seed does not resolve or answer.
+  ///   - `seed_unreachable`: the node has no link, and a seed does not resolve or answer. Or a seed has not
+  ///     been reached for 30 s, and belongs to no known member.
   ///   - `refused`: a handshake failed for another cluster name, version, `max_ttl`, `max_drift`, secret or
   ///     certificate. A follower also reports it if its seeds have never named a member that could take it.
   ///   - `clock`: this node's clock, or that of a linked node, is wrong.
@@ -27,7 +28,8 @@ struct Problem {
   ///     repeat. It is reported until the follower has had a member again for five minutes.
   ///   - `source_behind`: within the last minute, a loader's `Loaded::as_of` was more than 5 s old.
   ///   - `reserve_low`: a member or region is absent, and three quarters of `Options::reserve_bytes` are
-  /// used.
+  ///     used.
+  ///   - `neighbour_unlinked`: a neighbour that listens is heard of through others, but has no working link.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
