@@ -14,6 +14,8 @@ constexpr std::size_t awaited_epochs_max = 4'096;
 constexpr Ms dismissal_wait{300};
 /// Interval at which the member checks whether a dismissed follower's writes have replicated.
 constexpr Ms transition_check{2};
+/// A follower that takes this long to acknowledge a notice may be why neighbours find this member slow.
+constexpr Ms slow_acknowledgement{40};
 
 auto holder_of(const FollowerLinks::Follower& follower) {
   return static_cast<crdt::FollowerRows::Holder>(follower.link);
@@ -30,8 +32,9 @@ bool FollowerLinks::serves(Now now) const {
 void FollowerLinks::adopt(Now now, Link& link) {
   Follower& follower =
       followers_
-          .emplace(link.id, Follower{link.id, link.peer().origin, name_of(link), link.peer().version,
-                                     link.peer().max_ttls().longest(), now.steady, now.steady})
+          .emplace(link.id,
+                   Follower{link.id, link.peer().origin, name_of(link), link.peer().name, link.peer().version,
+                            link.peer().max_ttls().longest(), now.steady, now.steady})
           .first->second;
   sessions_.give_away(now, link);
   timers_.schedule_by(Timer::followers, now.steady + timing::round_interval);
@@ -54,7 +57,9 @@ void FollowerLinks::on_attach(Now now, Follower& follower, Hlc floor) {
   timers_.now(Timer::followers);
 }
 
-void FollowerLinks::on_noticed(Follower& follower, std::uint64_t epoch) {
+void FollowerLinks::on_noticed(Now now, Follower& follower, std::uint64_t epoch) {
+  if (!follower.epochs.empty() && now.steady - follower.epochs.front().second >= slow_acknowledgement)
+    barrier_.on_slow_follower(follower.bare_name);
   for (; !follower.epochs.empty() && follower.epochs.front().first <= epoch; is_barrier_due_ = true)
     follower.epochs.pop_front();
 }
@@ -292,6 +297,7 @@ void FollowerLinks::settle_barrier(Now now) {
   bool skips_follower = false;
   for (const auto& [link, follower] : followers_) {
     if (is_skipped(now, follower)) {
+      if (!barrier_.skips_follower()) barrier_.on_slow_follower(follower.bare_name);
       skips_follower = true;
     } else if (!follower.epochs.empty()) {
       first_awaited = std::min(first_awaited, follower.epochs.front().first);

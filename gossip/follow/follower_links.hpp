@@ -21,7 +21,8 @@ class FollowerLinks : Component {
   struct Follower {
     LinkId link{};
     Origin origin{};
-    Words name;
+    Words name;  ///< With its address, for the log.
+    std::string bare_name;
     std::uint32_t version = 0;         ///< The protocol version of the link.
     Ms longest_ttl{};                  ///< The follower rejects a record with a longer TTL.
     SteadyMs heard_at{}, framed_at{};  ///< When the last byte and the last whole message arrived.
@@ -55,7 +56,7 @@ class FollowerLinks : Component {
   [[nodiscard]] Follower* find(LinkId link);
   [[nodiscard]] bool has(LinkId link) const { return followers_.contains(link); }
   void on_attach(Now now, Follower& follower, Hlc floor);
-  void on_noticed(Follower& follower, std::uint64_t epoch);
+  void on_noticed(Now now, Follower& follower, std::uint64_t epoch);
   void on_sent(Follower& follower, std::size_t bytes);
   void dismiss(Now now, Follower& follower);
   /// Closes a link at once. Unless `reason` is empty, first sends it to the follower in a goodbye.

@@ -31,7 +31,7 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
   const Errand& errand = call.errand;
   if (is<errand::Attach>(errand)) return followers_.on_attach(now, follower, call.time);
   if (const auto* noticed = std::get_if<errand::Noticed>(&errand))
-    return followers_.on_noticed(follower, noticed->epoch);
+    return followers_.on_noticed(now, follower, noticed->epoch);
   if (is<errand::Leave>(errand)) return followers_.dismiss(now, follower);
   if (follower.phase != FollowerLinks::Phase::attached) return;
   if (const auto* hits = std::get_if<errand::Hits>(&errand))

@@ -28,6 +28,12 @@ class Barrier {
     skips_follower_ = skips_follower;
   }
 
+  /// Called when a follower has held up an epoch. The next heartbeat to each neighbour names it.
+  void on_slow_follower(const std::string& name) {
+    slow_follower_ = name;
+    ++delays_;
+  }
+
   /// Fills in the followers' progress in a heartbeat to a neighbour. This node has applied the neighbour's
   /// writes up to `applied`. If the followers lag behind, sets `heartbeat.noticed` to the stamp up to which
   /// they have applied the invalidation notices for those writes.
@@ -38,6 +44,7 @@ class Barrier {
       held.noticed = held.by_epoch.begin()->second;
     if (!held.by_epoch.empty()) heartbeat.noticed = std::max(held.noticed, Hlc{1});
     heartbeat.skips_follower = skips_follower_;
+    if (std::exchange(held.delays, delays_) != delays_) heartbeat.slow_follower = slow_follower_;
   }
   /// Returns true if the followers have applied more of the neighbour's writes than the last heartbeat said.
   [[nodiscard]] bool has_news(const Link& link) const {
@@ -47,13 +54,15 @@ class Barrier {
  private:
   struct Held {
     Hlc applied, noticed;
+    std::uint64_t delays = 0;  // The value of `delays_` at the last heartbeat.
     // Maps an epoch to the stamp up to which the followers know the neighbour's writes once it has settled.
     std::map<std::uint64_t, Hlc> by_epoch;
   };
 
   const crdt::FollowerRows& rows_;
   PerLink<Held> held_;
-  std::uint64_t sent_ = 0, settled_ = 0;
+  std::uint64_t sent_ = 0, settled_ = 0, delays_ = 0;
+  std::string slow_follower_;
   bool skips_follower_ = false;
 };
 

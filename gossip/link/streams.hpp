@@ -24,6 +24,7 @@ class PeerProgress {
   void on_heartbeat(const Heartbeat& heartbeat, Hlc acknowledged) {
     noticed_ = std::max(noticed_, heartbeat.noticed.is_zero() ? acknowledged : heartbeat.noticed);
     skips_follower_ = heartbeat.skips_follower;
+    if (!heartbeat.slow_follower.empty()) slow_follower_ = heartbeat.slow_follower;
     has_values_up_to_ =
         std::max(has_values_up_to_, heartbeat.awaits_value.is_zero()
                                         ? acknowledged
@@ -35,6 +36,8 @@ class PeerProgress {
   /// any follower that is so slow that the peer has stopped waiting for it.
   [[nodiscard]] Hlc noticed() const { return noticed_; }
   [[nodiscard]] bool skips_follower() const { return skips_follower_; }
+  /// Returns the name of the peer's follower that was last slow to acknowledge, or an empty string.
+  [[nodiscard]] const std::string& slow_follower() const { return slow_follower_; }
   void on_streamed(const Stamps& streamed) { streamed_ = streamed; }
   void set_quarantined(bool is_quarantined) { is_quarantined_ = is_quarantined; }
   /// The peer needs no write up to `time`, so it counts as having them all.
@@ -56,6 +59,7 @@ class PeerProgress {
  private:
   StampColumn watermarks_;
   Stamps gc_horizons_, streamed_;
+  std::string slow_follower_;
   Hlc noticed_, has_values_up_to_;
   bool is_quarantined_ = false, skips_follower_ = false;
 };

@@ -42,8 +42,23 @@ void Confirmations::note_late(Now now, Hlc write, LinkId asker) {
     Lateness& lateness = lateness_[*link];
     if (!is_awaited(*link, write, asker) || link->confirmed(store_.self()) < lateness.write) continue;
     lateness.write = write;
+    lateness.were_followers[lateness.count % lateness.times.size()] =
+        link->progress.watermarks().find(store_.self()) >= write;
     lateness.times[lateness.count++ % lateness.times.size()] = now.steady;
   }
+}
+
+Words Confirmations::cause_of_delays(const Link& link) const {
+  const auto by_followers = std::ranges::count(lateness_[link].were_followers, true);
+  if (std::cmp_less(2 * by_followers, Lateness::times_reported)) {
+    return Words{
+        "; the round trip to it is ", link.clock.round_trip(),
+        ", so check the network between the two for delay and loss, and then whether it is throttled"};
+  }
+  const std::string& name = link.progress.slow_follower();
+  return Words{", because it waited for ",
+               name.empty() ? Words{"one of its followers"} : Words{"its follower ", Quoted{name}},
+               "; check that follower's process and its network"};
 }
 
 void Confirmations::add_to(Health& health, Now now) const {
@@ -59,7 +74,7 @@ void Confirmations::add_to(Health& health, Now now) const {
                      lateness.times.size(),
                      " times within ",
                      lateness_remembered,
-                     "; check whether it is short of CPU or throttled"};
+                     cause_of_delays(*link)};
     return health.problems.push_back({.code = "neighbour_slow", .text = text.text()});
   }
 }

@@ -38,9 +38,12 @@ class Confirmations : Component {
     Hlc write;  // The last delayed write. No further delay is counted until the neighbour acknowledges it.
     std::size_t count = 0;
     std::array<SteadyMs, times_reported> times{};  // The times of the latest delays, as a ring.
+    std::array<bool, times_reported>
+        were_followers{};  // The neighbour had the write, but its followers did not.
   };
 
   [[nodiscard]] bool is_awaited(const Link& link, Hlc write, LinkId asker) const;
+  [[nodiscard]] Words cause_of_delays(const Link& link) const;
 
   Election& election_;
   const Lifecycle& lifecycle_;

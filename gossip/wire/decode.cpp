@@ -177,7 +177,8 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .lacks_values = from.getLacksValues(),
           .noticed = Hlc{from.getNoticed()},
           .skips_follower = from.getSkipsFollower(),
-          .awaits_value = Hlc{from.getAwaitsValue()}};
+          .awaits_value = Hlc{from.getAwaitsValue()},
+          .slow_follower = name(from.getSlowFollower())};
 }
 
 Receipt decode_one(schema::Receipt::Reader from) {

@@ -295,7 +295,8 @@ Frame encode_one(const Heartbeat& heartbeat) {
   const auto watermarks = pack(heartbeat.watermarks);
   const auto gc_horizons = pack(heartbeat.gc_horizons);
   const auto acknowledged = pack(heartbeat.acknowledged);
-  const std::size_t size = words(watermarks.size()) + words(gc_horizons.size()) + words(acknowledged.size());
+  const std::size_t size = words(watermarks.size()) + words(gc_horizons.size()) + words(acknowledged.size()) +
+                           words(heartbeat.slow_follower.size() + 1);
   return build_packed(&Root::initHeartbeat, size, [&](auto to) {
     to.setStream(heartbeat.stream);
     to.setComplete(heartbeat.complete);
@@ -308,6 +309,7 @@ Frame encode_one(const Heartbeat& heartbeat) {
     to.setNoticed(heartbeat.noticed.raw);
     to.setSkipsFollower(heartbeat.skips_follower);
     to.setAwaitsValue(heartbeat.awaits_value.raw);
+    if (!heartbeat.slow_follower.empty()) to.setSlowFollower(text(heartbeat.slow_follower));
     to.setPing(heartbeat.ping);
     to.setPong(heartbeat.pong);
     to.setHeldMs(heartbeat.held_ms);

@@ -233,6 +233,7 @@ struct Heartbeat {
   noticed @12 :UInt64;      # Since protocol 8. If not 0, the sender's followers lack the receiver's later writes.
   skipsFollower @13 :Bool;  # Since protocol 8. `noticed` leaves out a follower that is late.
   awaitsValue @14 :UInt64;  # Since protocol 9. The receiver's oldest write whose large value has not arrived.
+  slowFollower @15 :Text;   # Since protocol 10. The name of a follower that has just been slow to acknowledge.
 }
 
 struct Refused {

@@ -253,6 +253,8 @@ struct Heartbeat {
   bool skips_follower = false;
   /// The stamp of the receiver's oldest write whose large value the sender is still pulling, or zero.
   Hlc awaits_value = {};
+  /// The name of a follower of the sender that has been slow to acknowledge since the last heartbeat, if any.
+  std::string slow_follower = {};
 };
 
 /// Tells a peer that it sent a write stamped too far in the future. The rest of that stream is ignored.

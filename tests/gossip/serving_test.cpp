@@ -60,6 +60,40 @@ TEST_CASE("serving: a silent holder delays one confirmation, and is skipped unti
   CHECK(fleet.confirms(writer));
 }
 
+TEST_CASE("serving: the neighbours name a follower that delays their confirmations", "[follow]") {
+  Served fleet;
+  const bool is_follower_slow = GENERATE(true, false);
+  for (std::uint64_t i = 1; i <= 5; ++i) {
+    fleet.look(i);
+    fleet.wires.stall(fleet.member, fleet.neighbour, !is_follower_slow);
+    REQUIRE_FALSE(fleet.wires.wait(fleet.neighbour, {fleet.wires.set(fleet.neighbour, "k", "new")}));
+    fleet.wires.run(90ms);
+    fleet.wires.say(fleet.odd, FollowerCall{.errand = errand::Noticed{i}});
+    fleet.wires.stall(fleet.member, fleet.neighbour, false);
+    fleet.wires.run(100ms);
+  }
+  const Problem problem = fleet.neighbour.engine->health(fleet.wires.now(fleet.neighbour)).problems.at(0);
+  CHECK(problem.code == "neighbour_slow");
+  CHECK(problem.text.find(is_follower_slow ? "its follower \"stranger\"" : "round trip") !=
+        std::string::npos);
+}
+
+TEST_CASE("serving: a member turns followers away after a stall, but not after its sleep", "[follow]") {
+  Wires wires;
+  auto& member = wires.add(Served::serving());
+  auto& neighbour = wires.add(joining({&member}), Wires::Listens::no);
+  wires.run(2s);
+  wires.cut(member, neighbour);
+  const bool stalls = GENERATE(true, false);
+  stalls ? void(wires.steady += 2'950ms) : wires.run(2'950ms);
+  Wires::Stranger& follower = wires.stranger(member);
+  Hello hello = hello_of(wires, member);
+  hello.follows = true;
+  wires.say(follower, hello);
+  wires.say(follower, FollowerCall{.errand = errand::Attach{}});
+  CHECK(follower.hung_up == stalls);
+}
+
 TEST_CASE("serving: a faulty follower loses only its own link", "[follow]") {
   Served fleet;
   SECTION("garbage") { fleet.wires.say_bytes(fleet.odd, std::vector<std::byte>(64, std::byte{0xff})); }
