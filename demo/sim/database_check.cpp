@@ -9,6 +9,7 @@
 #include "demo/sim/callers.hpp"
 #include "demo/sim/cluster.hpp"
 #include "demo/sim/database.hpp"
+#include "demo/sim/load_call.hpp"
 
 namespace geolru::sim {
 namespace {
@@ -71,7 +72,7 @@ class DatabaseCheck final : public Watcher {
     // Further erases would hide the old rows.
     are_rows_changing_ = random_.chance(300);
     world_.pass(14s);
-    if (values_.empty()) callers_.fail("Database", 0, "no load was stored");
+    if (!has_stored_) callers_.fail("Database", 0, "no load was stored");
     return {transcript_.hash(), old_rows_};
   }
 
@@ -125,36 +126,33 @@ class DatabaseCheck final : public Watcher {
   }
 
   void read_row(NodeId node, std::size_t row) {
-    if (const std::optional<std::string> value = world_.get(node, key_of(row)))
-      return check(node, row, values_.at(World::write_id(*value)));
-    const LoadId id = world_.begin_load(node, key_of(row));
-    const crdt::Tags tags = tags_of(node, row);
-    const RowLoad load = describe_load(node, id, tags);
-    const Us duration{random_.between(100, 50'000)};
-    world_.while_up(node, duration, [=, this] {
-      if (world_.paused(node)) return world_.give_up_load(node, id);
+    const auto loader = [=, this](const std::string&) {
+      const std::uint64_t id = world_.next_write_id();
+      const RowLoad& load = values_[id] = describe_load(node, row);
       const WallMs source = world_.true_wall() - std::chrono::ceil<Ms>(world_.now() - load.source);
-      finishing_ = load;
-      world_.finish_entry_load(node, id, row_ttl, {.tags = tags},
-                               reports_time_ ? std::optional{source} : std::nullopt);
-    });
-  }
-
-  [[nodiscard]] crdt::Tags tags_of(NodeId node, std::size_t row) {
-    crdt::Tags tags;
-    static_cast<void>(tags.add(world_.store(node).tag(tag_of(row))));
-    return tags;
+      Loaded loaded{World::value(id, 0, {})};
+      if (reports_time_) loaded.as_of = std::chrono::system_clock::time_point{source.time_since_epoch()};
+      return std::optional{loaded};
+    };
+    check_held(node, row);
+    get_or_load(world_, node,
+                {.keys = {key_of(row)},
+                 .options = {.ttl = row_ttl, .tags = {tag_of(row)}},
+                 .loader = loader,
+                 .takes = Us{random_.between(100, 50'000)}});
   }
 
   // -- The checker -----------------------------------------------------------------------------------
 
-  [[nodiscard]] RowLoad describe_load(NodeId node, LoadId id, const crdt::Tags& tags) {
-    const crdt::Load::Begun& begun = world_.begun(node, id);
+  [[nodiscard]] RowLoad describe_load(NodeId node, std::size_t row) {
+    crdt::Store& store = world_.store(node);
+    Hlc floor = std::max({world_.version_at(node, world_.hash(key_of(row))).as_of,
+                          world_.engine(node).withheld_up_to(), store.tag_erased_at(store.tag(tag_of(row)))});
+    for (const auto& [origin, gc_horizon] : store.gc_horizons()) floor = std::max(floor, gc_horizon);
     RowLoad load{.began = world_.now(),
                  .source = database_.time_of(world_.region(node), world_.now()),
                  .wall = world_.wall(node),
-                 .floor = std::max(
-                     {begun.known, begun.unknown_up_to, world_.store(node).tag_erased_at(*tags.begin())}),
+                 .floor = floor,
                  .watermarks = world_.engine(node).watermarks(),
                  .oldest_watermark = world_.wall(node)};
     const Sample& earlier = nodes_[node].earlier;
@@ -171,9 +169,9 @@ class DatabaseCheck final : public Watcher {
 
   void wrote(NodeId, const Write& write) override {
     last_stamp_ = write.stamp;
-    if (!write.load_began) return;
-    finishing_.stored_at = world_.now();
-    values_[write.id] = finishing_;
+    if (!write.load_began || write.deleted) return;
+    values_.at(write.id).stored_at = world_.now();
+    has_stored_ = true;
   }
 
   void started(NodeId node) override { nodes_[node] = {}; }
@@ -184,10 +182,12 @@ class DatabaseCheck final : public Watcher {
     const gossip::Engine& engine = world_.engine(node);
     view = {std::move(view.later), {engine.watermarks(), engine.members(world_.now_at(node))}, world_.now()};
     // Each value is also checked where nobody reads it.
-    for (std::size_t row = 0; row < row_count; ++row) {
-      if (const crdt::BlockRef held = world_.store(node).get_unused(key_of(row), world_.wall(node)))
-        check(node, row, values_.at(World::write_id(std::string{held->value()})));
-    }
+    for (std::size_t row = 0; row < row_count; ++row) check_held(node, row);
+  }
+
+  void check_held(NodeId node, std::size_t row) {
+    if (const crdt::BlockRef held = world_.store(node).get_unused(key_of(row), world_.wall(node)))
+      check(node, row, values_.at(World::write_id(std::string{held->value()})));
   }
 
   /// Returns how long a value that lacks this commit may be served beside its erase, or nullopt if the promise
@@ -232,12 +232,11 @@ class DatabaseCheck final : public Watcher {
   Callers callers_{world_, "against a database"};
   Database database_;
   Nemesis nemesis_;
-  bool are_rows_changing_ = true;
+  bool are_rows_changing_ = true, has_stored_ = false;
   Stamp last_stamp_;
-  RowLoad finishing_;
   std::vector<NodeView> nodes_;
   std::vector<std::vector<Commit>> commits_{row_count};
-  std::map<std::uint64_t, RowLoad> values_;  // The stored loads, by the id of their write.
+  std::map<std::uint64_t, RowLoad> values_;  // The loads, by the id of their write.
   std::uint64_t old_rows_ = 0;
 };
 

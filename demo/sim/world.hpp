@@ -200,15 +200,10 @@ class World : private Hosts {
   [[nodiscard]] LoadId begin_load(NodeId node, const std::string& key);
   /// False if it was not stored. The value is as that of set().
   bool finish_load(NodeId node, LoadId load, Ms ttl, std::size_t bytes = 0, const std::string& text = {});
-  /// Like set() and finish_load(), with attributes.
+  /// Like set(), with attributes.
   void set_entry(NodeId node, const std::string& key, Ms ttl, std::size_t bytes,
                  const crdt::EntryOptions& entry);
-  void finish_entry_load(NodeId node, LoadId load, Ms ttl, const crdt::EntryOptions& entry,
-                         std::optional<WallMs> source = std::nullopt);
   void erase_tag(NodeId node, const std::string& tag);
-  [[nodiscard]] const crdt::Load::Begun& begun(NodeId node, LoadId load) const {
-    return nodes_[node]->loads.at(load).load.begun();
-  }
   void give_up_load(NodeId node, LoadId load) { nodes_[node]->loads.erase(load); }
   /// Looks here, and has the value fetched in the background where it is missed.
   std::optional<std::string> get(NodeId node, const std::string& key);

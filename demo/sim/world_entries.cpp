@@ -24,28 +24,6 @@ void World::erase_tag(NodeId id, const std::string& tag) {
   note_erase(id, "tag " + tag, crdt::tag_hash(erased), store(id).erase_tag(erased, wall(id)));
 }
 
-void World::finish_entry_load(NodeId id, LoadId ended, Ms ttl, const crdt::EntryOptions& entry,
-                              std::optional<WallMs> source) {
-  auto node = nodes_[id]->loads.extract(ended);
-  if (node.empty()) return;
-  auto& [load, key, began] = node.mapped();
-  const std::uint64_t write = ++last_write_;
-  const std::string loaded = entry.is_absent ? "" : value(write, 0, {});
-  const auto written = store(id).finish_load(std::move(load), key, loaded, ttl, wall(id), entry, source);
-  if (!written) return;
-  const crdt::Block& block = *written->block;
-  note_write(id,
-             {.key = key,
-              .hash = hash(key),
-              .as_of = block.as_of(),
-              .ttl = Ms{block.ttl_ms()},
-              .id = write,
-              .load_began = began,
-              .attributes = std::string{block.attributes().bytes()},
-              .fresh_until_max = written->stamp.hlc.ms() + ttl},
-             *written);
-}
-
 /// A node of an older protocol runs today's engine, but both ends of each of its links hear the other's hello
 /// with that version. So both use only the messages and rules of that protocol on the link.
 Frame World::as_heard(NodeId to, NodeId from, const Frame& frame) const {
