@@ -37,12 +37,17 @@ class Freeze {
     const Us length{random_.pick({1, 3, 4, 5, 12}) * random_.between(700'000, 1'000'000)};
     world_.happened(world_.name(frozen) + " is frozen");
     world_.pause(frozen, world_.now() + length);
+    // The call comes before the node has read what waits in its sockets.
+    world_.events().after(length, [=, this] { read_logins(frozen, false); });
     for (unsigned i = 0; i < rounds; ++i) {
+      log_in(i, frozen);
       take_everywhere(token(i));
       add_locks(i);
       world_.pass(Us{random_.between(0, 400'000)});
     }
     world_.pass(length + 5s);
+    for (NodeId node = 0; node < world_.size(); ++node) read_logins(node, true);
+    world_.pass(3s);
     for (const std::string& key : given_up_) {
       if (is_held(key)) callers_.fail("Late", frozen, key + " was added after its caller had given up");
     }
@@ -71,6 +76,30 @@ class Freeze {
     }
   }
 
+  void log_in(unsigned round, NodeId frozen) {
+    const auto any_other = [=, this] {
+      return (frozen + 1 + random_.below(world_.size() - 1)) % world_.size();
+    };
+    const std::string key = "s" + std::to_string(round);
+    const NodeId writer = any_other();
+    callers_.confirm(writer, world_.set(writer, key, lock_ttl), [=, this](bool) {
+      logins_.push_back(key);
+      read_logins(any_other(), false);
+    });
+  }
+
+  void read_logins(NodeId node, bool has_recovered) {
+    const auto expect = [&](const std::string& key, bool exists) {
+      world_.process(node).read_checked(key, Ms{2'000}, [=, this](const Checked& found) {
+        if (found.is_unreachable ? has_recovered : found.value.has_value() != exists)
+          callers_.fail("Checked", node,
+                        key + (found.is_unreachable ? " is unreachable" : " has the wrong outcome"));
+      });
+    };
+    for (const std::string& key : logins_) expect(key, true);
+    expect("nobody", false);
+  }
+
   void add_locks(unsigned round) {
     for (NodeId node = 0; node < world_.size(); ++node) {
       if (!callers_.may_call(node)) continue;
@@ -87,6 +116,7 @@ class Freeze {
   Transcript transcript_;
   Callers callers_;
   Random random_;
+  std::vector<std::string> logins_;  // The sessions whose confirmation has ended.
   std::map<std::string, unsigned> takers_;
   std::vector<std::string> given_up_;  // The locks that no node held when their callers gave up.
 };

@@ -2,6 +2,8 @@
 //
 //   Late    A call does not take effect after its caller has given up.
 //   Atomic  Callers that decide alone after `patience_for_takeover` take no token twice.
+//   Checked A checked fetch finds no login absent that was written before it, even on the node that resumes. After
+//           the recovery, it finds every login, and reports no key as unreachable.
 #pragma once
 
 #include <cstdint>

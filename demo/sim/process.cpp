@@ -75,6 +75,23 @@ void Process::read(const std::string& key, FetchOptions options,
   });
 }
 
+void Process::read_checked(const std::string& key, Ms timeout, std::function<void(const Checked&)> then) {
+  struct Read {
+    std::string key;
+    Checked result = {};
+    std::optional<Fetching> fetching = std::nullopt;
+  };
+  run([=, this, take = std::move(then), call = std::make_shared<Read>(Read{key})](Waker& waker) {
+    const Miss miss{
+        .key = call->key, .value = &call->result.value, .is_unreachable = &call->result.is_unreachable};
+    if (!call->fetching && !held.take(miss))
+      call->fetching.emplace(*this, std::span{&miss, 1}, Fetching::Then::insists, waker, steady() + timeout);
+    const Poll until = call->fetching ? call->fetching->poll() : finished;
+    if (!until) later([take, result = call->result] { take(result); });
+    return until;
+  });
+}
+
 void Process::on_output(const gossip::Output& output) {
   const auto* const decision = std::get_if<gossip::Decision>(&output);
   if (decision != nullptr && undecided_.erase(decision->id) == 0)

@@ -39,6 +39,8 @@ class Process final : gossip::Port, public Core {
   void later(std::function<void()> action);
   /// Reads a key like Cache::fetch. `then` gets null for a miss.
   void read(const std::string& key, FetchOptions options, std::function<void(const crdt::BlockRef&)> then);
+  /// Reads a key like Cache::fetch_checked.
+  void read_checked(const std::string& key, crdt::Ms timeout, std::function<void(const Checked&)> then);
 
   void on_output(const gossip::Output& output);
   /// Closes the cache during its calls. Throws a Violation if one of them still waits for another node.

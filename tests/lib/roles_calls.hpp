@@ -112,6 +112,9 @@ std::string text(const std::vector<T>& results) {
   for (const T& each : results) list += (list.empty() ? "" : ", ") + text(each);
   return "[" + list + "]";
 }
+inline std::string text(const Checked& found) {
+  return found.is_unreachable ? "unreachable" : text(found.value);
+}
 inline std::string text(Decided::Outcome outcome) {
   return name_of(outcome, {"written", "declined", "unreachable", "unknown"});
 }
@@ -203,6 +206,9 @@ inline void add_reads(Calls& calls) {
                   return c.cache.fetch_many({c.key, "other", c.key});
                 }),
        blocking("fetch_entry", [](Cell& c) { return c.cache.fetch_entry(c.key); }),
+       blocking("fetch_checked", [](Cell& c) { return c.cache.fetch_checked(c.key, 30s); }),
+       async("fetch_checked_async",
+             [](Cell& c, const Done& done) { c.cache.fetch_checked_async(c.key, 30s, done); }),
        async("fetch_async", [](Cell& c, const Done& done) { c.cache.fetch_async(c.key, done); }),
        async("fetch_many_async",
              [](Cell& c, const Done& done) {
