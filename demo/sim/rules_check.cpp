@@ -109,6 +109,7 @@ class RulesCheck {
       database_.stop_replica(far, world_.now());
       world_.cut_off(far);
       world_.pass(lasts);
+      if (faults_.nodes != faults_.regions && random_.chance(500)) restart_in_turn();
       world_.reconnect(far);
       database_.resume_replica(far);
       return world_.pass(1s);
@@ -135,6 +136,17 @@ class RulesCheck {
     if (fault == Fault::freeze && !was_cut_) world_.pass(3s);
     closed_region_ = closed_member_ = std::nullopt;
     world_.pass(1s);
+  }
+
+  /// Replaces every member, so that no process is left that saw the cut begin.
+  void restart_in_turn() {
+    for (NodeId node = 0; node < world_.size(); ++node) {
+      world_.leave(node);
+      world_.pass(1s + 1ms);
+      world_.start(node);
+      if (!world_.await(30s, 100ms, [&] { return world_.engine(node).health(world_.now_at(node)).warm; }))
+        callers_.fail("Agreement", node, "it does not become warm during a cut");
+    }
   }
 
   [[nodiscard]] bool are_regions_linked() {
