@@ -152,6 +152,10 @@ class Fetcher : Component {
   };
 
   void serve(Now now, Waiter waiter);
+  /// Returns true if this node has stalled since the start of the last round, so confirmations may have skipped it.
+  [[nodiscard]] bool may_have_unread(Now now) const {
+    return cluster_.stalls.last(now, Stalls::confirmation).until >= round_at_;
+  }
   [[nodiscard]] Fetching* find_or_add(Now now, crdt::KeyHash hash, bool is_ahead = false);
   void adopt_denials(Now now, crdt::KeyHash hash, Fetching& fetching);
   void extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at);

@@ -87,7 +87,7 @@ class FollowerRole final : public Role {
     throw std::logic_error{"geolru: a follower sees only the keys that it has read; call this on a member"};
   }
 
-  bool is_worth_fetching(const Miss&) override { return true; }
+  bool is_worth_fetching(const Miss&, bool) override { return true; }
   /// The engine has already checked the version.
   bool may_return(const gossip::FetchEnded& ended) override {
     return core_.held.is_unexpired(*ended.record.block);

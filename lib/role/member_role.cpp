@@ -100,9 +100,11 @@ class MemberRole final : public Role {
   bool is_current(const crdt::Block& entry) override { return core_.held.is_latest(entry); }
   void require_all_keys() const override {}
 
-  bool is_worth_fetching(const Miss& miss) override {
+  bool is_worth_fetching(const Miss& miss, bool is_checked) override {
     if (!core_.may_ask()) return false;
-    if (!port_.is_alone() && (port_.is_joining() || store_.wanted(store_.hash(miss.key), port_.wall())))
+    // Only the engine knows whether this node has just stalled, and so may lack a newer write.
+    if (!port_.is_alone() &&
+        (is_checked || port_.is_joining() || store_.wanted(store_.hash(miss.key), port_.wall())))
       return true;
     core_.held.take(miss);
     return false;

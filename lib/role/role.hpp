@@ -50,7 +50,7 @@ class Role {
   /// Throws std::logic_error unless this node hears of every key.
   virtual void require_all_keys() const = 0;
   /// Returns whether another node may give the value. If not, fills in a value that came since the miss.
-  [[nodiscard]] virtual bool is_worth_fetching(const Miss& miss) = 0;
+  [[nodiscard]] virtual bool is_worth_fetching(const Miss& miss, bool is_checked) = 0;
   /// Returns whether a call may return the entry that it has fetched, although the store lacks it.
   [[nodiscard]] virtual bool may_return(const gossip::FetchEnded& ended) = 0;
   /// Asks other nodes for a value, for the benefit of later reads.
