@@ -48,7 +48,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "    enqueue(now, reservation->second, request, operation);\n    return pass_on",
      "    answer(request.asker, std::move(step.decision));\n    return pass_on"),
     ("decide: a value that has not arrived is not absent", "gossip/fetch/fetcher.cpp",
-     "rewrites && !record.block && may_be_held(", "false && may_be_held("),
+     "rewrites && !record.block && locate(", "false && locate("),
     ("confirm: a neighbour that missed a write is skipped", CONFIRMATIONS,
      "missed_[*link] = write;", ""),
     ("confirm: the neighbours are asked at once", REPORTS,

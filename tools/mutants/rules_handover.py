@@ -40,7 +40,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("hand-over: a node that has never evicted has no idle values", "gossip/replication/handover_sender.cpp",
      " && replica_.has_evicted()", ""),
     ("hand-over: a miss asks the draining owner", "gossip/fetch/sources.cpp",
-     "  add(ownership_.draining_owner(hash));\n", ""),
+     "  add(cluster_.ownership.draining_owner(hash));\n", ""),
     ("identity: members that share one count by their origins", OWNERSHIP,
      "are_known && last - first == 1", "are_known"),
     ("identity: all count by their origins beside protocol 5", OWNERSHIP,

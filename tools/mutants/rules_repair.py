@@ -179,7 +179,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("audit: a list is answered if it was asked for", "gossip/replication/auditor.cpp",
      "if (versions.answer && std::exchange(states_[link].versions_due, false))", "if (versions.answer)"),
     ("audit: nothing is repaired during a catch-up", "gossip/replication/auditor.cpp",
-     "links_.any_established(sends_catch_up) || inflow_.awaits_backlog(now)", "false"),
+     "links_.any_established(sends_catch_up) || cluster_.inflow.awaits_backlog(now)", "false"),
     ("audit: what this node has forgotten is not compared", "gossip/replication/auditor.cpp",
      "const crdt::AuditRange& range) {\n  const Ms",
      "const crdt::AuditRange& range) {\n  return true;\n  const Ms"),

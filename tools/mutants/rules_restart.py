@@ -56,7 +56,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [(CATCH_UP, "expects_neighbour(now, forgetful)", "(expects_neighbour(now, forgetful) && false)")],
      ["sim restart: nodes that return one after another"]),
     ("stubs: a restored peer needs those from before its start",
-     [("gossip/replication/backlog.cpp", "digests_.may_be_restored(*link) ?", "false ?")],
+     [("gossip/replication/backlog.cpp", "digests_.may_be_restored(*link)", "false")],
      ["sim restart: nodes that return one after another"]),
     ("snapshot: one with a hash has version 2",
      [("gossip/snapshot/write.cpp", "has_hash || !fits_version_1(state)", "!fits_version_1(state)")],
