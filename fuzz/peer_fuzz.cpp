@@ -253,7 +253,8 @@ class Siege {
                          .ping = number(),
                          .pong = number(),
                          .held_ms = number(),
-                         .awaits_value = input_.flag() ? hlc() : Hlc{}};
+                         .awaits_value = input_.flag() ? hlc() : Hlc{},
+                         .slow_follower = std::string(number() & 3, static_cast<char>(number()))};
       case 3:
         return Members{.members = members(), .are_news = input_.flag()};
       case 4:
