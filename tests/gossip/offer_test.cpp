@@ -347,7 +347,10 @@ TEST_CASE(
 TEST_CASE("unneeded links: none before what was offered on it is answered", "[anti-entropy]") {
   Unneeded t;
   SECTION("by the node that offers") {
-    t.wires.say(t.far, Digest{.request = Request::push});
+    // Just after a writer's end, and while the peer is behind with this node, the write is left to the proxy.
+    t.wires.run(2s);
+    const Stamps current{{t.node.store->self(), Hlc::at(t.wires.wall(t.node))}};
+    t.wires.say(t.far, Digest{.watermarks = current, .request = Request::push});
     REQUIRE(t.records_to(t.far) == 1);
     CHECK_FALSE(t.is_dropped_within(20s));
     t.answer(t.far);
