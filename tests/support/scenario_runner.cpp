@@ -72,8 +72,8 @@ class Player {
  private:
   struct Spec {
     std::string name, region = "home";
-    std::size_t capacity = 1000, stubs = 1000;
-    bool late = false;
+    std::size_t capacity = 1000, stubs = 1000, reserve = 0;
+    bool late = false, named = false;
   };
 
   /// Takes what describes the cluster; false: the line is a command.
@@ -81,8 +81,8 @@ class Player {
     if (world_ || words[0] != "nodes") return false;
     std::size_t i = 1;
     const auto next = [&] { return words.at(i++); };
-    static const std::set<std::string> keywords{"capacity", "stubs",     "region",  "late",
-                                                "max_ttl",  "retention", "stub_age"};
+    static const std::set<std::string> keywords{"capacity",  "stubs",    "region",  "late", "max_ttl",
+                                                "retention", "stub_age", "reserve", "named"};
     while (i < words.size() && !keywords.count(words[i])) specs_.push_back({.name = next()});
     while (i < words.size()) {
       const std::string what = next();
@@ -93,6 +93,8 @@ class Player {
       } else {
         Spec& spec = find_spec(next());
         if (what == "late") spec.late = true;
+        if (what == "named") spec.named = true;
+        if (what == "reserve") spec.reserve = std::stoul(next());
         if (what == "capacity") spec.capacity = std::stoul(next());
         if (what == "stubs") spec.stubs = std::stoul(next());
         if (what == "region") spec.region = next();
@@ -132,6 +134,8 @@ class Player {
       node.store = tiny_store(spec.capacity, spec.stubs);
       node.store.stub_age_min = stub_age_;
       node.store.max_ttl = max_ttl_;
+      if (spec.reserve != 0) node.store.reserve_bytes = spec.reserve;
+      if (spec.named) node.identity = crdt::hash_content(spec.name);
       world_->add(std::move(node));
     }
     for (NodeId id = 0; id < world_->size(); ++id) {
