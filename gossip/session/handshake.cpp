@@ -146,6 +146,7 @@ bool Sessions::close_duplicates(Now now, Link& link) {
 
 void Sessions::on_established(Now now, Link& link) {
   ++stats_.links_opened;
+  health_.on_linked();
   outbox_.log(now, Severity::info, Topic::connected, link, "connected with ", name_of(link), " in ",
               Quoted{link.peer().region}, compression_note(options_, link));
   if (!std::exchange(ever_linked_, true)) {

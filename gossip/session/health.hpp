@@ -16,6 +16,8 @@ class HealthMonitor : Component {
 
   /// Called when a seed does not resolve or cannot be connected to.
   void on_seed_failed(const Words& reason) { seed_failure_ = reason; }
+  /// An earlier failure of a seed does not explain why this node may later have no link.
+  void on_linked() { seed_failure_.reset(); }
   /// Called when a dial of a seed fails. Only the latest dial of an address says whether it refuses this node.
   void on_dial_failed(Now now, const Address& seed, bool were_credentials_refused);
   void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }

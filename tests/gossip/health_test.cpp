@@ -196,6 +196,20 @@ TEST_CASE("health: a linked node reports a seed that it has not reached for 30 s
   CHECK(codes_of(wires, node).empty());
 }
 
+TEST_CASE("health: a broken link does not bring back a seed's failure from the start", "[health]") {
+  Wires wires;
+  auto& seed = wires.add();
+  auto& node = wires.add(joining({&seed}));
+  wires.cut(node, seed);
+  wires.run(15s);
+  REQUIRE(codes_of(wires, node) == Codes{"seed_unreachable"});
+  wires.heal();
+  wires.run(30s);
+  wires.snap(node, seed);
+  CHECK_FALSE(wires.run_until(
+      [&] { return std::ranges::count(codes_of(wires, node), "seed_unreachable") != 0; }, 2s));
+}
+
 TEST_CASE("health: seeds may name this node, or one member in several ways", "[health]") {
   Wires wires;
   auto& first = wires.add();
