@@ -46,19 +46,20 @@ Health HealthMonitor::report(Now now) const {
 void HealthMonitor::add_link_problems(Now now, std::vector<Problem>& problems) const {
   const bool is_refused = refusal_ && now.steady - refusal_->at < refusal_shown_for;
   if (is_refused) add_problem(problems, "refused", refusal_->reason);
-  if (!is_refused && seed_failure_ && links_.established().empty()) {
-    if (tls_refusal_ && now.steady - tls_refusal_->second < refusal_shown_for) {
-      add_problem(problems, "refused", "the TLS handshake with the seed at ", tls_refusal_->first,
-                  " was refused; check that all nodes have the same cluster name, and the same secret or "
-                  "certificates of one CA");
-    }
+  const bool is_alone = !is_refused && seed_failure_ && links_.established().empty();
+  const auto seeds = cluster_.dialer.unreached_seeds(now.steady - seed_patience, cluster_.membership);
+  const bool is_tls_refused = tls_refusal_ && now.steady - tls_refusal_->second < refusal_shown_for;
+  if (!is_refused && is_tls_refused && (is_alone || !seeds.empty())) {
+    add_problem(problems, "refused", "the TLS handshake with the seed at ", tls_refusal_->first,
+                " was refused; check that all nodes have the same cluster name, and the same secret or "
+                "certificates of one CA");
+  }
+  if (is_alone) {
     add_problem(problems, "seed_unreachable", *seed_failure_,
                 "; this node has no link, so check that a seed is running and reachable at that address");
-  } else if (const auto seeds =
-                 cluster_.dialer.unreached_seeds(now.steady - seed_patience, cluster_.membership);
-             !seeds.empty()) {
+  } else if (!seeds.empty()) {
     add_problem(problems, "seed_unreachable", "the seed ", Quoted{*seeds.begin()}, and_more(seeds.size()),
-                " has not been reached for ", seed_patience,
+                " has not been reached for at least ", seed_patience,
                 " and belongs to no known member, so the cluster may be split; check the firewall, the "
                 "cluster name and the credentials, or remove a seed that is gone for good");
   }
@@ -100,8 +101,8 @@ void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems)
   if (unreachable.empty()) return;
   const Member& first = *unreachable.front();
   add_problem(problems, "member_unreachable", "nothing is heard of ", Quoted{first.name}, " in ",
-              Quoted{first.region},
-              unreachable.size() > 1 ? Words{" and of ", unreachable.size() - 1, " more members"} : Words{},
+              Quoted{first.region}, first.address.empty() ? Words{} : Words{" at ", Quoted{first.address}},
+              and_more(unreachable.size()),
               "; a member that is cut off may write what this node misses, so check whether it has crashed");
 }
 
