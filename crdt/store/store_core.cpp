@@ -219,7 +219,8 @@ void StoreCore::sweep(std::size_t slots, WallMs wall) {
       const std::size_t looks =
           std::max(step, shard->stubs().is_sifted() ? 0 : std::min(stubs, StubBucket::rows_max));
       const bool is_swept = shard->sweep(now, looks);
-      trim_stubs(*shard, looks);
+      const std::size_t made = shard->stubs().size() - std::min(stubs, shard->stubs().size());
+      trim_stubs(*shard, std::max(step, made));
       done = is_swept && shard->stubs().is_sifted() ? done + 1 : 0;
       debt.bytes = shard.publish();
       // Buckets and steps of a rebuild are larger than a step of the sweep.
