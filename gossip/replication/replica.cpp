@@ -192,8 +192,11 @@ Watermarks::Admissible Replica::admissible_at(Now now) const {
 void Replica::apply_early_watermarks(Now now) {
   if (!watermarks_.has_early_watermarks()) return;
   const auto admissible = admissible_at(now);
-  static_cast<void>(store_.clock().admit(admissible.counts, now.wall));
+  const std::uint64_t revision = watermarks_.revision();
   watermarks_.count_up_to(admissible, now.steady);
+  // A watermark that is too far ahead to count must not keep this node's stamps at the limit of the drift.
+  if (watermarks_.revision() != revision)
+    static_cast<void>(store_.clock().admit(admissible.counts, now.wall));
 }
 
 }  // namespace geolru::gossip
