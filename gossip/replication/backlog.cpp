@@ -35,7 +35,7 @@ Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests
 
 /// A node that starts behind a partition has heard of none of the members on the other side, although they
 /// hold values. Its only sign of them is that their addresses among the seeds do not answer. The same holds
-/// for a node that has lost its last link, since new members may start meanwhile.
+/// for a node that has lost its last link or seen a whole region leave, since new members may start meanwhile.
 void Backlog::note_strangers(Now now) {
   const bool is_linked = !links_.established().empty();
   // Nodes that only dial hear of each other through a listener. So after a listener's restart, the members
@@ -47,15 +47,21 @@ void Backlog::note_strangers(Now now) {
   };
   awaits_diallers_ = is_linked && !links_.any_established(knows_all);
   has_linked_ = has_linked_ || is_linked;
-  if (std::exchange(is_linked_, is_linked) && !is_linked && !options_.seeds.empty()) {
+  std::set<std::string_view> regions;
+  for (const auto& [origin, member] : cluster_.membership.all()) {
+    if (!member.left) regions.insert(member.region);
+  }
+  const std::size_t regions_before = std::exchange(regions_known_, is_linked ? regions.size() : 0);
+  if (regions_before > regions_known_ && !options_.seeds.empty()) {
     const Hlc since = Hlc::at(store_.clock().now(now.wall) - timing::acknowledgement_margin);
-    search_ = {now.steady, search_ ? search_->acknowledged : since};
+    search_ = {now.steady, search_ ? search_->acknowledged : since,
+               std::max(regions_before, search_ ? search_->regions : 0)};
   }
   if (!search_) return;
   std::set<std::string_view> addresses;
   Ms cluster_age = now.steady - started_at_;
   for (const auto& [origin, member] : cluster_.membership.all()) {
-    addresses.insert(member.address);
+    if (regions.contains(member.region)) addresses.insert(member.address);
     cluster_age = std::max(cluster_age, now.wall - member.began);
   }
   // A peer's own record arrives with its list of members.
@@ -63,8 +69,9 @@ void Backlog::note_strangers(Now now) {
       [&](const Link& link) { return cluster_.membership.find(link.peer().origin) != nullptr; });
   const Dialer::Seeds seeds = cluster_.dialer.seeds(addresses);
   if (!has_linked_ && seeds == Dialer::Seeds::silent) search_->began = now.steady;
+  const bool is_forming = cluster_age < forming_time || regions.size() < search_->regions;
   const bool may_hide_nodes =
-      seeds == Dialer::Seeds::silent || (seeds == Dialer::Seeds::shared && cluster_age < forming_time);
+      seeds == Dialer::Seeds::silent || (seeds == Dialer::Seeds::shared && is_forming);
   if ((has_list && !may_hide_nodes) || now.steady - search_->began >= timing::member_lifetime)
     search_.reset();
 }

@@ -50,7 +50,8 @@ class Backlog : Component {
   /// A time in which members may run that this node has not heard of.
   struct Search {
     SteadyMs began;
-    Hlc acknowledged;  // They are assumed to have all writes up to this stamp.
+    Hlc acknowledged;         // They are assumed to have all writes up to this stamp.
+    std::size_t regions = 0;  // How many were known before.
   };
 
   void note_strangers(Now now);
@@ -62,8 +63,8 @@ class Backlog : Component {
   const Sender& sender_;
 
   SteadyMs started_at_;
-  bool has_linked_;  // True from the start if there are no seeds.
-  bool is_linked_ = false;
+  bool has_linked_;                // True from the start if there are no seeds.
+  std::size_t regions_known_ = 0;  // The regions with a member that has not left. Zero without a link.
   bool awaits_diallers_ = false;
   std::optional<Search> search_;
   std::map<Origin, LostLink> relinking_;

@@ -97,8 +97,15 @@ TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim]") 
 
 TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim]") {
   const Outcome outcome =
-      run(Faults::swarm(GENERATE(732921710ULL,     // A member starts in a short gap between two cuts.
+      run(Faults::swarm(GENERATE(933305287ULL,     // A whole region leaves, and starts again behind a cut.
+                                 732921710ULL,     // A member starts in a short gap between two cuts.
                                  732921983ULL)));  // A sweep meets the entries of a clear.
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
+TEST_CASE("swarm: a watermark from the far future does not delay later writes", "[sim]") {
+  const Outcome outcome = run(Faults::swarm(933304476));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }

@@ -131,7 +131,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("reserve: and the cluster before the first link", "gossip/replication/backlog.cpp",
      "return search_ ?", "return false ?"),
     ("reserve: and after the last link", "gossip/replication/backlog.cpp",
-     " && !is_linked && !options_.seeds.empty()", " && false"),
+     " && !options_.seeds.empty()", " && false"),
     ("reserve: and the groups behind a balancer", "gossip/replication/backlog.cpp",
      "cluster_age < forming_time", "cluster_age < forming_time * 0"),
     ("reserve: and the seeds that have not answered", "gossip/replication/backlog.cpp",
