@@ -257,7 +257,7 @@ inline std::vector<Message> all() {
                     .offset = 299'996},
       DecideAnswer{.outcome = Outcome::more},
       Members{.members = {{.origin = origin(3), .left = true, .never_wrote = true, .serves = true}}},
-      Heartbeat{.noticed = hlc(5), .skips_follower = true, .awaits_value = hlc(4)},
+      Heartbeat{.noticed = hlc(5), .skips_follower = true, .awaits_value = hlc(4), .slow_follower = "web-1"},
       FollowerCall{},
       FollowerCall{CallId{7},
                    {.key = "k", .value = "v"},
@@ -482,6 +482,7 @@ class Text {
   void add(const Heartbeat& m) {
     if (!m.noticed.is_zero() || m.skips_follower) line(m.noticed.raw, m.skips_follower);
     if (!m.awaits_value.is_zero()) line("awaits", m.awaits_value.raw);
+    if (!m.slow_follower.empty()) line("slow", m.slow_follower);
     line("close", m.stream, m.complete, m.resync, m.answer, n(m.wall), m.ping, m.pong, m.held_ms);
     line(m.lacks_values);
     for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons, &m.acknowledged}) {
