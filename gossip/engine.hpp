@@ -131,6 +131,8 @@ class Engine {
   [[nodiscard]] virtual bool is_ready(Now now) const = 0;
   /// Returns Health::joining.
   [[nodiscard]] virtual bool is_joining(Now) const { return false; }
+  /// Returns true if this member has stalled, and still expects the writes that its neighbours made meanwhile.
+  [[nodiscard]] virtual bool is_behind(Now) const { return false; }
   /// Returns the stamp up to which the values of a snapshot wait for a confirmation, or zero.
   [[nodiscard]] virtual Hlc withheld_up_to() const { return {}; }
   /// Returns true if this node has applied `write` and all earlier writes of its origin.

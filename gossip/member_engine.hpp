@@ -62,6 +62,7 @@ class MemberEngine final : public Engine, Component {
   Health health(Now now) const override;
   bool is_ready(Now now) const override { return cluster_.lifecycle.is_ready(now); }
   bool is_joining(Now now) const override { return cluster_.lifecycle.is_joining(now); }
+  bool is_behind(Now now) const override { return cluster_.stalls.is_behind(now); }
   Hlc withheld_up_to() const override { return replication_.restoration.withheld_up_to(); }
   Acknowledged acknowledged(const Stamp& write) const override {
     return deciding_.waiters().acknowledged(write);

@@ -119,7 +119,8 @@ Us Process::uptime() const { return world_.now() - world_.frozen_for(node_); }
 WallMs Process::wall() const { return world_.wall(node_); }
 
 bool Process::is_alone() const {
-  return !world_.follows(node_) && !is_joining() && engine().followers() == 0 && engine().links().empty();
+  return !world_.follows(node_) && !is_joining() && engine().followers() == 0 && engine().links().empty() &&
+         !engine().is_behind(now());
 }
 
 std::size_t Process::fetch(std::span<const gossip::FetchRequest> requests) {

@@ -21,7 +21,7 @@ class Port {
 
   /// Returns a recent value of Health::joining.
   [[nodiscard]] virtual bool is_joining() const = 0;
-  /// Returns true if the node is a member that has no connections, and is not joining.
+  /// Returns true if the node is a member that has no connections, and is neither joining nor behind.
   [[nodiscard]] virtual bool is_alone() const = 0;
   /// Runs `call` on this thread with the engine locked. Any resulting I/O happens later.
   virtual void with_engine(const std::function<void(Engine&, Now)>& call) = 0;

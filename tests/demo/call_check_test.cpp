@@ -15,6 +15,8 @@ TEST_CASE("calls: counters, tokens and sessions keep their promises through faul
 
 TEST_CASE("calls: a frozen node executes no request late, and lets no token be taken twice", "[sim]") {
   for (std::uint64_t seed = 0; seed < 20; ++seed) CHECK_NOTHROW(geolru::sim::check_freeze(seed, nullptr));
+  // The node closes all its links as it resumes.
+  CHECK_NOTHROW(geolru::sim::check_freeze(89577291, nullptr));
 }
 
 TEST_CASE("calls: a full region keeps its keys in use through a join and a rolling restart", "[sim]") {

@@ -189,7 +189,11 @@ void Driver::turn() noexcept {
   const auto now = clock_.read();
   if (failed_.exchange(false)) guarded([this] { drop_all("out of memory"); });
   guarded([&] { do_turn(now); });
-  is_alone_.store(connections_.empty(), std::memory_order_relaxed);
+  const auto is_behind = [&] {
+    const crdt::Lock lock{engine_mutex_};
+    return engine_->is_behind(now);
+  };
+  is_alone_.store(connections_.empty() && !is_behind(), std::memory_order_relaxed);
   if (is_joining()) {
     const crdt::Lock lock{engine_mutex_};
     is_joining_.store(engine_->is_joining(now), std::memory_order_release);
