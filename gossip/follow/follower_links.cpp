@@ -58,8 +58,13 @@ void FollowerLinks::on_attach(Now now, Follower& follower, Hlc floor) {
 }
 
 void FollowerLinks::on_noticed(Now now, Follower& follower, std::uint64_t epoch) {
-  if (!follower.epochs.empty() && now.steady - follower.epochs.front().second >= slow_acknowledgement)
+  if (!follower.epochs.empty() && now.steady - follower.epochs.front().second >= slow_acknowledgement) {
     barrier_.on_slow_follower(follower.bare_name);
+    if (follower.epochs.front().second >= follower.late_at) {
+      follower.delays.add(now.steady);
+      follower.late_at = now.steady;
+    }
+  }
   for (; !follower.epochs.empty() && follower.epochs.front().first <= epoch; is_barrier_due_ = true)
     follower.epochs.pop_front();
 }
@@ -319,10 +324,10 @@ std::size_t FollowerLinks::attached() const {
 void FollowerLinks::add_to(Health& health, Now now) const {
   health.followers = attached();
   for (const auto& [link, follower] : followers_) {
-    if (!is_skipped(now, follower)) continue;
+    if (!is_skipped(now, follower) && !follower.delays.are_frequent(now.steady)) continue;
     const Words text{"the follower ", follower.name,
-                     " does not acknowledge its notices, so confirmations skip it; check whether it is "
-                     "frozen or short of CPU"};
+                     " is late to acknowledge its notices, so confirmations wait for it or skip it; check "
+                     "its network, and whether it is frozen or short of CPU"};
     return health.problems.push_back({.code = "follower_slow", .text = text.text()});
   }
 }

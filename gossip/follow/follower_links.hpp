@@ -9,6 +9,7 @@
 #include <deque>
 #include <map>
 
+#include "gossip/liveness/delays.hpp"
 #include "gossip/session/sessions.hpp"
 
 namespace geolru::gossip {
@@ -44,6 +45,8 @@ class FollowerLinks : Component {
     /// The number (epoch) and send time of each batch of notices that the follower has not acknowledged.
     std::deque<std::pair<std::uint64_t, SteadyMs>> epochs = {};
     std::uint64_t watermarks_revision = 0, members_revision = 0;
+    Delays delays = {};
+    SteadyMs late_at{};  ///< The last late acknowledgement. Earlier notices belong to the same delay.
   };
 
   FollowerLinks(Context& context, ClusterState& cluster, Replication& replication, Sessions& sessions)

@@ -1,11 +1,6 @@
 #include "gossip/wait/confirmations.hpp"
 
 namespace geolru::gossip {
-namespace {
-
-constexpr Ms lateness_remembered{30'000};
-
-}  // namespace
 
 /// Returns true if the peer is a neighbour that has yet to acknowledge the write.
 bool Confirmations::is_awaited(const Link& link, Hlc write, LinkId asker) const {
@@ -42,15 +37,14 @@ void Confirmations::note_late(Now now, Hlc write, LinkId asker) {
     Lateness& lateness = lateness_[*link];
     if (!is_awaited(*link, write, asker) || link->confirmed(store_.self()) < lateness.write) continue;
     lateness.write = write;
-    lateness.were_followers[lateness.count % lateness.times.size()] =
-        link->progress.watermarks().find(store_.self()) >= write;
-    lateness.times[lateness.count++ % lateness.times.size()] = now.steady;
+    lateness.were_followers <<= 1;
+    lateness.were_followers[0] = link->progress.watermarks().find(store_.self()) >= write;
+    lateness.delays.add(now.steady);
   }
 }
 
 Words Confirmations::cause_of_delays(const Link& link) const {
-  const auto by_followers = std::ranges::count(lateness_[link].were_followers, true);
-  if (std::cmp_less(2 * by_followers, Lateness::times_reported)) {
+  if (2 * lateness_[link].were_followers.count() < Delays::times) {
     return Words{
         "; the round trip to it is ", link.clock.round_trip(),
         ", so check the network between the two for delay and loss, and then whether it is throttled"};
@@ -63,17 +57,15 @@ Words Confirmations::cause_of_delays(const Link& link) const {
 
 void Confirmations::add_to(Health& health, Now now) const {
   for (const auto& [origin, link] : links_.established()) {
-    const Lateness& lateness = lateness_[*link];
-    const SteadyMs oldest = lateness.times[lateness.count % lateness.times.size()];
-    if (lateness.count < lateness.times.size() || now.steady - oldest >= lateness_remembered) continue;
+    if (!lateness_[*link].delays.are_frequent(now.steady)) continue;
     const Words text{"the neighbour ",
                      Quoted{link->peer().name},
                      " has delayed confirmed writes by ",
                      (rounds_when_late - 1) * confirmation_retry,
                      " or more, at least ",
-                     lateness.times.size(),
+                     Delays::times,
                      " times within ",
-                     lateness_remembered,
+                     Delays::period,
                      cause_of_delays(*link)};
     return health.problems.push_back({.code = "neighbour_slow", .text = text.text()});
   }

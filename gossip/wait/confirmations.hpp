@@ -5,10 +5,11 @@
 // acknowledged the write. Confirmations do not wait for a neighbour that is still joining; see Admission.
 #pragma once
 
-#include <array>
+#include <bitset>
 #include <optional>
 
 #include "gossip/elect/election.hpp"
+#include "gossip/liveness/delays.hpp"
 
 namespace geolru::gossip {
 
@@ -34,12 +35,9 @@ class Confirmations : Component {
  private:
   /// The times at which a neighbour has held up confirmations.
   struct Lateness {
-    static constexpr std::size_t times_reported = 5;
     Hlc write;  // The last delayed write. No further delay is counted until the neighbour acknowledges it.
-    std::size_t count = 0;
-    std::array<SteadyMs, times_reported> times{};  // The times of the latest delays, as a ring.
-    std::array<bool, times_reported>
-        were_followers{};  // The neighbour had the write, but its followers did not.
+    Delays delays;
+    std::bitset<Delays::times> were_followers;  // The neighbour had the write, but its followers did not.
   };
 
   [[nodiscard]] bool is_awaited(const Link& link, Hlc write, LinkId asker) const;

@@ -78,6 +78,19 @@ TEST_CASE("serving: the neighbours name a follower that delays their confirmatio
         std::string::npos);
 }
 
+TEST_CASE("serving: a member names a follower that is often late", "[follow]") {
+  Served fleet;
+  const auto problems = [&] { return fleet.member.engine->health(fleet.wires.now(fleet.member)).problems; };
+  for (std::uint64_t i = 1; i <= 5; ++i) {
+    CHECK(problems().empty());
+    fleet.look(i);
+    fleet.wires.set(fleet.member, "k", "new");
+    fleet.wires.run(90ms);
+    fleet.wires.say(fleet.odd, FollowerCall{.errand = errand::Noticed{i}});
+  }
+  CHECK(problems().at(0).code == "follower_slow");
+}
+
 TEST_CASE("serving: a member turns followers away after a stall, but not after its sleep", "[follow]") {
   Wires wires;
   auto& member = wires.add(Served::serving());
