@@ -31,6 +31,10 @@ TEST_CASE("database: no old row outlives its erase, through a cut and other faul
   CHECK(old_rows > 20);
 }
 
+TEST_CASE("database: a member without a watermark does not prolong the life of an old row", "[sim]") {
+  CHECK(check_database(933304527, nullptr).checked > 0);
+}
+
 TEST_CASE_METHOD(TwoRegions, "database: a load is backdated to a cut for as long as that lasts", "[sim]") {
   CHECK(backdating() < 1'500ms);
   world.cut_off(0);
