@@ -65,7 +65,7 @@ struct Link {
   [[nodiscard]] SteadyMs receipt_overdue_at() const {
     // The rest of a frame may wait for a lost packet, but a relay can also freeze in the middle of one.
     const Ms grace = activity.heard_at() != activity.framed_at() ? timing::catch_up_stall : Ms{0};
-    // A socket with room takes bytes even during a cut, so only a queue before it shows that the link moves.
+    // A socket with room takes bytes even during a cut, so taken bytes count only if more are waiting.
     const bool has_queue = window.unsent() >= limits::records_frame_bytes_target / 4;
     const SteadyMs taken_at = has_queue ? activity.taken_at() : SteadyMs{};
     return receipts.overdue_at(std::max(activity.heard_at() + grace, taken_at), clock.round_trip());

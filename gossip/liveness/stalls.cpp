@@ -9,7 +9,7 @@ void Stalls::observe(Now now) {
 
 Stalls::Stall Stalls::last(Now now, Cost cost) const {
   using namespace timing;
-  // The pauses that have each cost. A pause may have begun a whole round before the deadline.
+  // The shortest pause for each Cost. A pause may have begun a whole round before the deadline.
   static constexpr std::array pauses{round_interval * 5 / 4, near_heartbeat_idle * 3 / 2, suspect_after / 2,
                                      suspect_after - near_heartbeat_idle - round_interval};
   const SteadyMs round = links_.empty() ? SteadyMs::max() : std::max(timers_.due(Timer::round), unlinked_at_);

@@ -34,8 +34,8 @@ class Stalls : Component {
   const Watermarks& watermarks_;
   const Membership& membership_;
   std::array<Stall, keys + 1> last_;
-  SteadyMs
-      unlinked_at_{};  // When this node last had no link, and so had not asked to be woken for its rounds.
+  // When this node last had no link, and so had not asked to be woken for its rounds.
+  SteadyMs unlinked_at_{};
 };
 
 }  // namespace geolru::gossip

@@ -72,9 +72,10 @@ void Restoration::add_to(Health& health, Now now) const {
   const Words text{
       "the values of the snapshot are not served until this node has caught up from a peer that "
       "ran during its downtime, or ",
-      runs_missing(),
-      " more former members have come back from their snapshots; start those, or set "
-      "serve_unconfirmed_snapshot"};
+      runs_missing() == 0
+          ? Words{"from the members that have come back; wait for that"}
+          : Words{runs_missing(), " more former members have come back from their snapshots; start those"},
+      ", or set serve_unconfirmed_snapshot"};
   health.problems.push_back({.code = "snapshot_unconfirmed", .text = text.text()});
 }
 

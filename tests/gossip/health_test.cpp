@@ -45,6 +45,7 @@ TEST_CASE("health: a node is ready when its catch-up ends, and stays so when it 
   CHECK(health_of(wires, node).ready);
   CHECK(codes_of(wires, node) == Codes{"seed_unreachable", "member_unreachable"});
   CHECK(codes_of(wires, seed) == Codes{"member_unreachable"});
+  CHECK(health_of(wires, seed).problems.at(0).text.find(node.address()) != std::string::npos);
   wires.heal();
   wires.run(10s);
   CHECK(codes_of(wires, node).empty());
