@@ -101,9 +101,13 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
     const WallMs peer_time = link.progress.watermarks().find(link.peer().origin).ms();
     return link.streams.in() == Link::In::requested && peer_time <= now.wall + store_.options().max_drift;
   });
-  const bool has_indirect_region = std::ranges::any_of(cluster_.absences.regions(), [&](const auto& row) {
-    return options_.advertise.empty() && row.first != options_.region && row.second.acknowledged.is_zero();
-  });
+  const auto is_indirect = [&](const auto& row) {
+    return row.first != options_.region && row.second.acknowledged.is_zero();
+  };
+  const auto only_dials = [](const Member* member) { return member->address.empty(); };
+  const bool has_indirect_peer =
+      options_.advertise.empty() && (std::ranges::any_of(cluster_.absences.regions(), is_indirect) ||
+                                     std::ranges::any_of(cluster_.peers.running_members(), only_dials));
   const auto& links = links_.established();
   Stamps all = cluster_.watermarks.all();
   if (!links.empty()) learn_stamps(all, links.front().second->progress.watermarks().sorted());
@@ -115,8 +119,8 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
     // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
     if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
-    // The listener that has acknowledged a write may crash before its detour has passed the write on.
-    if (has_indirect_region) stamp = std::min(stamp, Hlc::at(now.wall - timing::acknowledgement_margin));
+    // The listener that has acknowledged a write may crash before it has passed the write on.
+    if (has_indirect_peer) stamp = std::min(stamp, Hlc::at(now.wall - timing::acknowledgement_margin));
     for (const auto& [peer, lost] : relinking_) {
       if (const Hlc had = crdt::find_stamp(lost.watermarks, origin); !had.is_zero())
         stamp = std::min(stamp, had);
