@@ -136,7 +136,9 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
       //
       // The same limit applies when `origin` is the peer itself. Its writes may arrive here by a faster path
       // than its watermark. If this node forgot them at once, the peer would seem to have missed them.
-      const Hlc began = digests_.may_be_restored(*link)
+      //
+      // A peer with a wrong clock may have copied values without adopting their watermarks.
+      const Hlc began = digests_.may_be_restored(*link) || link->progress.is_quarantined()
                             ? Hlc{}
                             : Hlc::at(link->peer().began - timing::acknowledgement_margin);
       const Hlc implied = std::min(watermark, began);

@@ -99,6 +99,7 @@ TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim]") {
   const Outcome outcome =
       run(Faults::swarm(GENERATE(933305287ULL,     // A whole region leaves, and starts again behind a cut.
                                  933549686ULL,     // The relay between two nodes that only dial crashes.
+                                 933549479ULL,     // A new member has a slow clock.
                                  732921710ULL,     // A member starts in a short gap between two cuts.
                                  732921983ULL)));  // A sweep meets the entries of a clear.
   INFO(outcome.problem);
