@@ -120,6 +120,16 @@ TEST_CASE_METHOD(ForgetfulPair, "rules: a tombstone stays for a period, however 
   CHECK(other.store->ttl("row", wires.wall(other)).value() <= 5s);
 }
 
+TEST_CASE_METHOD(ForgetfulPair, "rules: the set of a row loses to an erase on its way", "[rules]") {
+  wires.stall(one, other);
+  wires.erase(one, "row");
+  wires.run(100ms);
+  wires.set(other, "row", "old");
+  wires.stall(one, other, false);
+  wires.run(100ms);
+  CHECK(wires.get(other, "row") == "-");
+}
+
 TEST_CASE_METHOD(ForgetfulPair, "rules: the set of a forgotten session loses to a logout on its way",
                  "[rules]") {
   erase_others_for(30);
