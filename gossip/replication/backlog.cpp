@@ -108,6 +108,8 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
   const bool has_indirect_peer =
       options_.advertise.empty() && (std::ranges::any_of(cluster_.absences.regions(), is_indirect) ||
                                      std::ranges::any_of(cluster_.peers.running_members(), only_dials));
+  const bool has_wrong_clock =
+      links_.any_established([](const Link& link) { return link.progress.is_quarantined(); });
   const auto& links = links_.established();
   Stamps all = cluster_.watermarks.all();
   if (!links.empty()) learn_stamps(all, links.front().second->progress.watermarks().sorted());
@@ -117,7 +119,7 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
     const Hlc watermark = cluster_.watermarks.of(origin);
     if (!is_catching_up) stamp = watermark;
     // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
-    if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
+    if (acknowledged_ && !has_wrong_clock && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     // The listener that has acknowledged a write may crash before it has passed the write on.
     if (has_indirect_peer) stamp = std::min(stamp, Hlc::at(now.wall - timing::acknowledgement_margin));
