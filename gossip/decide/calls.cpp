@@ -91,6 +91,8 @@ void Calls::send(Now now, Table::iterator entry, Link& link) {
     request.offset = call.uploaded;
     request.operation.value = request.operation.value.substr(call.uploaded, limits::whole_value_bytes_max);
   }
+  // A joining node cannot tell that a version is lost: it may not know whom to ask, and the decider may distrust its value.
+  if (lifecycle_.is_joining(now) && request.operation.lost > crdt::Version{}) request.operation.lost.reset();
   if (record) request.records.push_back(*std::move(record));
   sender_.pump(now, link);  // This node's earlier clears and tag erases must precede the request.
   if (!has_room_for_calls(link)) return pause(now, call);
@@ -202,12 +204,12 @@ void Calls::take(Now now, Table::iterator entry, Decision decision) {
 /// fetches the value if this node lacks it too.
 void Calls::supply(Now now, Table::iterator entry, crdt::Version lacked) {
   Call& call = entry->second;
-  call.carries_value = true;
+  const bool is_distrusted = std::exchange(call.carries_value, true) && lifecycle_.is_joining(now);
   const std::optional<crdt::Outgoing> own = own_record(now, call);
   if (!own || !own->block || now.steady > call.give_up_at) return fetch(now, entry, lacked);
   call.copy = own->block;
   // A large value does not fit in a request, so a remote decider downloads it while the call backs off.
-  call.awaits_value = crdt::is_large(*own->block) && call.asked != LinkId{};
+  call.awaits_value = (crdt::is_large(*own->block) || is_distrusted) && call.asked != LinkId{};
   if (call.awaits_value) return pause(now, call);
   // Reports `lacked` as lost even though the value is attached. If the decider cannot use the attached value,
   // it then treats the key as absent instead of asking for the value again.

@@ -25,7 +25,7 @@ void Deciding::on_message(Now now, Link& link, const Candidacy& candidacy) {
 
 void Deciding::update_election(Now now) {
   cluster_.lifecycle.end_waits(now);
-  election_.update(now, {.is_copying = cluster_.lifecycle.awaits_copy(),
+  election_.update(now, {.is_copying = cluster_.lifecycle.awaits_copy(now),
                          .has_caught_up = replication_.catch_up_client.ever_caught_up(),
                          .is_warm = cluster_.lifecycle.is_warm(),
                          .is_resyncing = replication_.catch_up_client.resync().is_running(),

@@ -326,10 +326,10 @@ void Fetcher::on_tick(Now now) {
 }
 
 void Fetcher::on_joining_tick(Now now) {
-  const bool has_joined = !cluster_.lifecycle.is_joining(now) && !store_.hides_replicas();
+  const bool may_serve = !cluster_.lifecycle.holds_callers(now) && !store_.hides_replicas();
   for (const Waiter& waiter :
        joining_.take_due(now, [&](crdt::KeyHash hash) { return fetching_.contains(hash); }))
-    has_joined&& now.steady < waiter.give_up_at ? serve(now, waiter) : release(now, waiter, false);
+    (may_serve && now.steady < waiter.give_up_at) ? serve(now, waiter) : release(now, waiter, false);
   sources_.send_requests(now);
 }
 

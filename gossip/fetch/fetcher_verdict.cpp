@@ -7,7 +7,9 @@ Whereabouts Fetcher::locate(Now now, crdt::KeyHash hash) {
   if (store_.hides_replicas()) return Whereabouts::unreachable;
   const std::optional<crdt::Outgoing> held = store_.peek(hash);
   if (held && store_.serves(*held, now.wall)) return Whereabouts::elsewhere;
-  if (cluster_.stalls.is_behind(now) || cluster_.lifecycle.is_joining(now)) return Whereabouts::unreachable;
+  if (cluster_.stalls.is_behind(now) || cluster_.lifecycle.is_joining(now) ||
+      cluster_.lifecycle.awaits_copy(now))
+    return Whereabouts::unreachable;
   // A silent neighbour owns no keys any more, so no fetch asks it.
   if (cluster_.peers.may_owners_be_silent(now) &&
       (held ? store_.wanted(hash, now.wall).has_value() : !replica_.gc_horizons().empty()))

@@ -4,6 +4,13 @@
 
 namespace geolru::gossip {
 
+bool JoiningWaits::may_wait(Now now, const FetchWaiter& waiter) const {
+  if (now.steady >= waiter.give_up_at || early_.size() >= limits::fetches_max) return false;
+  return cluster_.lifecycle.holds_callers(now) ||
+         (cluster_.lifecycle.is_joining(now) && store_.hides_replicas() && !waiter.has_waited &&
+          !waiter.request.is_for_call && voucher_of(now, waiter.request.hash) != nullptr);
+}
+
 void JoiningWaits::add(Now now, const FetchWaiter& waiter, bool is_fetched) {
   auto& [number, early] = *early_.emplace(++last_early_, Early{waiter}).first;
   wait(now, number, early, is_fetched);
@@ -43,6 +50,7 @@ bool JoiningWaits::on_answer(Now now, Link& link, crdt::KeyHash hash, const crdt
   if (request == asked.end()) return false;
   const auto early = early_.find(request->early);
   asked.erase(request);
+  if (early != early_.end()) early->second.is_answered = true;
   if (record == nullptr) return true;
   if (record->has_value) replica_.take_handed(now, link, *record);
   const crdt::Outgoing held = store_.peek(hash).value_or(crdt::Outgoing{});
@@ -59,12 +67,13 @@ std::vector<FetchWaiter> JoiningWaits::take_due(Now now,
   std::vector<FetchWaiter> due;
   for (auto each = early_.begin(); each != early_.end();) {
     auto& [number, early] = *each;
-    if (store_.hides_replicas() && !early.waiter.request.is_for_call &&
+    const bool may_wait = cluster_.lifecycle.holds_callers(now) || (early.has_asked && !early.is_answered);
+    if (may_wait && store_.hides_replicas() && !early.waiter.request.is_for_call &&
         now.steady < early.waiter.give_up_at) {
       wait(now, number, early, is_fetched(early.waiter.request.hash));
       ++each;
     } else {
-      due.push_back(early.waiter);
+      due.emplace_back(early.waiter).has_waited = true;
       each = early_.erase(each);
     }
   }

@@ -4,7 +4,8 @@
 // A joining node cannot know that a key is absent, so its callers wait. The node may also hide the values
 // that it has copied, because a confirmed write may have replaced them. It then asks a warm neighbour, which
 // has all confirmed writes, to "vouch" for the key by sending the current value. Callers never share a
-// request, because an earlier request could miss a write that was confirmed before the later call began.
+// request, because an earlier request could miss a write that was confirmed before the later call began. Once a long
+// copy has outlasted `connect_timeout`, callers wait only for that answer.
 #pragma once
 
 #include <functional>
@@ -20,6 +21,7 @@ struct FetchWaiter {
   Ms radius{};
   crdt::Version known = {};  ///< The key's version when the call began. No older value may be returned.
   bool is_chasing = false;   ///< True if this caller awaits a second transfer, as the first was outdated.
+  bool has_waited = false;   ///< True if JoiningWaits has given this caller back.
 
   [[nodiscard]] bool only_reads() const { return request.purpose == FetchRequest::Purpose::fetch; }
 };
@@ -29,10 +31,7 @@ class JoiningWaits : Component {
   JoiningWaits(Context& context, Replica& replica, const ClusterState& cluster, Sources& sources)
       : Component{context}, replica_{replica}, cluster_{cluster}, sources_{sources} {}
 
-  [[nodiscard]] bool may_wait(Now now, const FetchWaiter& waiter) const {
-    return now.steady < waiter.give_up_at && early_.size() < limits::fetches_max &&
-           cluster_.lifecycle.is_joining(now);
-  }
+  [[nodiscard]] bool may_wait(Now now, const FetchWaiter& waiter) const;
   /// No neighbour is asked for a key while it `is_fetched`, because the two answers could not be told apart.
   void add(Now now, const FetchWaiter& waiter, bool is_fetched);
   /// Called at Timer::joining. Removes and returns the callers that need not or may not wait any longer.
@@ -48,7 +47,7 @@ class JoiningWaits : Component {
  private:
   struct Early {
     FetchWaiter waiter;
-    bool has_asked = false;
+    bool has_asked = false, is_answered = false;
   };
   struct Vouching {
     crdt::KeyHash hash{};

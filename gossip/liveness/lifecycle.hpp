@@ -1,5 +1,7 @@
 // gossip/liveness/lifecycle.hpp – how far this member has come in its start and in its departure. Neither ever goes
 // back, and a departure can begin at any stage of the start. Not thread-safe: the engine serialises all calls.
+//
+// A member with seeds *joins* until it is admitted, or until its first copy has not advanced for `connect_timeout`.
 #pragma once
 
 #include <set>
@@ -10,7 +12,7 @@ namespace geolru::gossip {
 
 class Lifecycle : Component {
  public:
-  Lifecycle(Context& context, Now now) : Component{context}, started_at_{now.steady} {}
+  Lifecycle(Context& context, Now now) : Component{context}, started_{now} {}
 
   void become_copied() { start_ = std::max(start_, Start::copied); }
   /// Called once every neighbour waits for this node when it confirms a write, or that wait has timed out.
@@ -27,28 +29,39 @@ class Lifecycle : Component {
     const auto streams = [](const Link& link) { return link.roles.peer_role() != Role::none; };
     if (std::exchange(is_served_, links_.any_established(streams))) served_at_ = now.steady;
   }
+  /// Called when records arrive that belong to a catch-up, or are older than this node.
+  void on_copy_advanced(Now now) {
+    if (is_copied()) return;
+    advanced_at_ = now.steady;
+    has_begun_copy_ = true;
+  }
   void on_resolved(const std::string& name) { unresolved_seeds_.erase(name); }
   /// While restored values are withheld, even a node without seeds joins, because its former peers may dial it.
   void set_withholding(bool withholds) { withholds_ = withholds; }
-  /// Called after every input. A later dial can make is_joining() true again, but not the two waits below.
-  void end_waits(Now now) {
-    awaits_joining_ = awaits_joining_ && is_joining(now);
-    awaits_copy_ = awaits_copy_ && awaits_joining_ && (start_ == Start::copying || withholds_);
-  }
+  /// Called after every input, so that joining never resumes.
+  void end_waits(Now now) { may_join_ = is_joining(now); }
 
-  /// Returns Health::ready. Admission is no longer required once `connect_timeout` has passed since the start.
+  /// Returns Health::ready. Admission is not required once the start is overdue.
   [[nodiscard]] bool is_ready(Now now) const {
     return has_copied(now) && (!needs_admission() || is_overdue(now));
   }
-  /// Returns Health::joining, which is false if all seeds have failed and no connection is under way.
+  /// Returns Health::joining, which is false if all seeds have failed before any copy began.
   [[nodiscard]] bool is_joining(Now now) const {
-    return (needs_admission() || withholds_) && !is_leaving() && !is_overdue(now) &&
-           (options_.seeds.empty() || !unresolved_seeds_.empty() || !links_.empty());
+    return may_join_ && (needs_admission() || withholds_) && !is_leaving() && !is_overdue(now) &&
+           (has_begun_copy_ || options_.seeds.empty() || !unresolved_seeds_.empty() || !links_.empty());
   }
-  /// Returns true while confirmations wait for this node to join.
-  [[nodiscard]] bool awaits_joining() const { return awaits_joining_; }
-  /// Returns true while this node decides no atomic call, because its data is still to come.
-  [[nodiscard]] bool awaits_copy() const { return awaits_copy_; }
+  /// Returns true while callers wait for this node to join, which they do only in its first `connect_timeout`.
+  [[nodiscard]] bool holds_callers(Now now) const {
+    return is_joining(now) && now.steady - started_.steady < options_.connect_timeout;
+  }
+  /// Returns true while this node neither decides atomic calls nor calls a key absent, because its data is still to
+  /// come. That includes a first copy that began only after the joining had ended.
+  [[nodiscard]] bool awaits_copy(Now now) const {
+    if (is_joining(now)) return !is_copied() || withholds_;
+    return !is_copied() && is_served_ && !is_leaving() && !is_overdue(now);
+  }
+  [[nodiscard]] WallMs started_at() const { return started_.wall; }
+  [[nodiscard]] bool is_copied() const { return start_ >= Start::copied; }
   [[nodiscard]] bool is_admitted() const { return start_ == Start::admitted; }
   [[nodiscard]] bool is_warm() const { return is_warm_; }
   /// A member first dismisses its followers, then leaves by delivering its last writes, and then closes its links.
@@ -62,19 +75,19 @@ class Lifecycle : Component {
 
   /// An isolated node gives up its copy once no peer has streamed to it for `connect_timeout`.
   [[nodiscard]] bool has_copied(Now now) const {
-    return start_ >= Start::copied || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
+    return is_copied() || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
   }
   [[nodiscard]] bool needs_admission() const { return !is_admitted() && !options_.seeds.empty(); }
   [[nodiscard]] bool is_overdue(Now now) const {
-    return now.steady - started_at_ >= options_.connect_timeout;
+    return now.steady - advanced_at_ >= options_.connect_timeout;
   }
 
   Start start_ = options_.seeds.empty() ? Start::copied : Start::copying;
   Exit exit_ = Exit::staying;
-  bool is_warm_ = false, withholds_ = false, awaits_joining_ = true, awaits_copy_ = true;
+  bool is_warm_ = false, withholds_ = false, may_join_ = true, has_begun_copy_ = false;
   bool is_served_ = false;  // True if some peer streams to this node, or is about to.
-  const SteadyMs started_at_;
-  SteadyMs served_at_ = started_at_;
+  const Now started_;
+  SteadyMs served_at_ = started_.steady, advanced_at_ = started_.steady;
   std::set<std::string> unresolved_seeds_{options_.seeds.begin(), options_.seeds.end()};
 };
 

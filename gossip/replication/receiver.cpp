@@ -100,6 +100,11 @@ void Receiver::send_receipt(Now now, Link& link) {
 
 void Receiver::on_tick(Now now) {
   for (const auto& [origin, link] : links_.established()) {
+    // On a narrow link, one frame of the first copy can take longer than `connect_timeout`.
+    const SteadyMs heard_at = link->activity.heard_at();
+    if (heard_at - link->activity.framed_at() >= timing::catch_up_stall &&
+        now.steady - heard_at < timing::catch_up_stall)
+      cluster_.lifecycle.on_copy_advanced(now);
     const bool may_relay = link->speaks_receipts() && (!link->is_near() || link->peer().address.empty());
     if (may_relay && (streams_[*link].receipt_due || link->activity.heard_at() > link->activity.framed_at()))
       send_receipt(now, *link);
@@ -114,6 +119,7 @@ void Receiver::on_tick(Now now) {
 void Receiver::on_session_chunk(Now now, const Link& link, const ReceivedChunk& chunk) {
   ++stats_.chunks_in;
   cluster_.inflow.on_arrival();
+  if (link.streams.in() != Link::In::live) cluster_.lifecycle.on_copy_advanced(now);
   relays_chunks_ = relays_chunks_ || link.relays();
   catch_up_client_.on_records(now, link);
   if (link.takes_chunks_first() && store_.may_fit(chunk.key_bytes, chunk.value_bytes))
@@ -142,6 +148,13 @@ Verdict Receiver::merge(Now now, Link& link, const ReceivedRecords& received) {
     catch_up_client_.on_records(now, link);
   }
   const bool is_live = received.early || link.streams.in() == Link::In::live;
+  // A neighbour that takes the region's copy from abroad relays it in its live stream.
+  const auto is_old = [&](const crdt::Incoming& record) {
+    return record.meta.stamp.hlc.ms() < cluster_.lifecycle.started_at();
+  };
+  if (!cluster_.lifecycle.is_copied() &&
+      (is_live ? std::ranges::any_of(received.records, is_old) : !received.records.empty()))
+    cluster_.lifecycle.on_copy_advanced(now);
   crdt::ApplyRules rules = replica_.rules_for(link, received.late);
   if (received.resync && resync_.runs_with(link)) rules.confirms = resync_.confirming();
   const crdt::Provenance in_bulk = received.resync ? crdt::Provenance::resynced : crdt::Provenance::caught_up;

@@ -12,10 +12,10 @@ bool Confirmations::is_awaited(const Link& link, Hlc write, LinkId asker) const 
   return link.is_near() && !is_exempt && link.id != asker && link.confirmed(store_.self()) < write;
 }
 
-std::optional<bool> Confirmations::result_of(Hlc write, LinkId asker, bool is_overdue) {
-  // While this node is joining, it may not know all its neighbours, so the confirmation waits. Once one such
+std::optional<bool> Confirmations::result_of(Now now, Hlc write, LinkId asker, bool is_overdue) {
+  // Early in its joining, this node may not know all its neighbours, so the confirmation waits. Once one such
   // wait has timed out, confirmations stop waiting for the join to end, and report a skipped neighbour.
-  bool has_skipped = lifecycle_.awaits_joining();
+  bool has_skipped = lifecycle_.holds_callers(now);
   if (has_skipped && !has_missed_joining_ && !is_overdue) return std::nullopt;
   has_missed_joining_ = has_missed_joining_ || has_skipped;
   for (const auto& [origin, link] : links_.established()) {

@@ -28,7 +28,7 @@ class Confirmations : Component {
   /// Returns true if all neighbours and their followers have applied `write`, false if the confirmation ends
   /// without one of them, and nullopt if it must keep waiting. `asker` is the link of the neighbour that
   /// requested the confirmation, if any. The confirmation does not wait for that neighbour.
-  [[nodiscard]] std::optional<bool> result_of(Hlc write, LinkId asker, bool is_overdue);
+  [[nodiscard]] std::optional<bool> result_of(Now now, Hlc write, LinkId asker, bool is_overdue);
   void note_late(Now now, Hlc write, LinkId asker);
   void add_to(Health& health, Now now) const;
 

@@ -74,7 +74,8 @@ bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
 /// Returns whether the wait for `write` has succeeded or failed, or nullopt if it must go on.
 std::optional<bool> Waiters::result_of(Now now, const Question& question, Hlc write, bool is_overdue) {
   if (question.link != LinkId{} && links_.find(question.link) == nullptr) return false;
-  if (question.goal == Goal::confirmed) return confirmations_.result_of(write, question.link, is_overdue);
+  if (question.goal == Goal::confirmed)
+    return confirmations_.result_of(now, write, question.link, is_overdue);
   if (question.goal == Goal::noticed && write.raw <= barrier_.settled()) {
     if (!question.has_skipped && barrier_.skips_follower()) ++stats_.confirmations_skipped;
     return !question.has_skipped && !barrier_.skips_follower();

@@ -374,8 +374,9 @@ TEST_CASE(
   for (int i = 0; i < 400; ++i) t.wires.erase(t.a, "gone " + std::to_string(i));
   REQUIRE_FALSE(t.a.store->gc_horizons().empty());
   snap_after_some(t.wires, t.a, t.b);
-  REQUIRE(t.wires.get(t.b, erased) == "old");
   t.wires.cut(t.a, t.b);
+  t.wires.run(5'200ms);  // A joining node hides the values that it has copied.
+  REQUIRE(t.wires.get(t.b, erased) == "old");
   // It lies before the mark, and its stub is forgotten, too.
   const auto erasure = t.wires.erase(t.a, erased);
   for (int i = 0; i < 4; ++i) t.wires.erase(t.a, key_in(t.a, 1, "other", i));

@@ -48,9 +48,10 @@ struct Health {
   /// nothing to pull. In a rolling restart, wait for this before the next node stops. A node stays warm.
   bool warm = false;
   /// The node has just started, and cannot tell yet whether a key is absent: it is not ready, or its snapshot
-  /// is unconfirmed. Fetches and loads that miss wait meanwhile, within `Options::fetch_timeout`. False while
-  /// there is nobody to wait for, as when all seeds refuse the connection, and after
-  /// `Options::connect_timeout`.
+  /// is unconfirmed. Checked fetches that miss are unreachable meanwhile. During the first
+  /// `Options::connect_timeout`, other fetches and loads that miss wait, within `Options::fetch_timeout`. Joining ends
+  /// for good if there is nobody to wait for, as when all seeds refuse the connection, or if the node's first copy
+  /// has not advanced for `Options::connect_timeout`.
   bool joining = false;
   std::size_t followers = 0;  ///< The number of followers that are linked to this member.
   /// On a follower, the name of the member that serves it. Empty if none does, and on a member.
