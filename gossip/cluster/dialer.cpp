@@ -64,6 +64,13 @@ bool Dialer::has_failed(const std::string& address) const {
   return it != targets_.end() && it->second.failures != 0;
 }
 
+bool Dialer::has_untried_seed() const {
+  return std::ranges::any_of(targets_, [](const auto& row) {
+    const Target& target = row.second;
+    return !target.seed.empty() && target.origin == Origin::none && target.failures + target.misled == 0;
+  });
+}
+
 Dialer::Seeds Dialer::seeds(const std::set<std::string_view>& known) const {
   Seeds seeds = dns_.has_unresolved_seed() ? Seeds::silent : Seeds::known;
   for (const auto& [address, target] : targets_) {

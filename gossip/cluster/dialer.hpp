@@ -26,6 +26,8 @@ class Dialer {
   void learn(SteadyMs now, const std::string& address, Origin origin, bool waits);
   /// Returns true if the last dial of the address has failed, or its link has closed.
   [[nodiscard]] bool has_failed(const std::string& address) const;
+  /// Returns true if the first dial of some seed's address has not ended, or has not begun.
+  [[nodiscard]] bool has_untried_seed() const;
   enum class Seeds : std::uint8_t {
     known,   ///< Each of their addresses belongs to a known member.
     shared,  ///< Another address has answered. It may be a load balancer's, which leads to further nodes.

@@ -17,7 +17,7 @@ class Deciding : Component {
         replication_{replication},
         sessions_{sessions},
         election_{context, cluster},
-        admission_{context, cluster, replication.catch_up_client, election_},
+        admission_{context, cluster, election_},
         confirmations_{context, election_, cluster.lifecycle},
         waiters_{context, cluster, replication, confirmations_},
         decider_{context, replication.replica, replication.transfers, fetcher, election_, waiters_},

@@ -4,7 +4,7 @@
 // Admission has three steps:
 //   1. While the new node copies the cache, its Candidacy says that it is joining. Confirmed writes do not
 //      wait for the node, so the copied values may be outdated, and the node hides them from its callers.
-//   2. Once the node has caught up and is linked, it announces a new election term. From then on, each
+//   2. Once the node has its copy and is linked, it announces a new election term. From then on, each
 //      neighbour's confirmed writes wait for the node. The neighbour yields (acknowledges the term), and
 //      names the last write that it confirmed without waiting for the node.
 //   3. The node is admitted, and serves the values, once every neighbour has yielded, the named writes have
@@ -16,14 +16,13 @@
 #pragma once
 
 #include "gossip/elect/election.hpp"
-#include "gossip/replication/catch_up_client.hpp"
 
 namespace geolru::gossip {
 
 class Admission : Component {
  public:
-  Admission(Context& context, ClusterState& cluster, const CatchUpClient& catch_up_client, Election& election)
-      : Component{context}, cluster_{cluster}, catch_up_client_{catch_up_client}, election_{election} {}
+  Admission(Context& context, ClusterState& cluster, Election& election)
+      : Component{context}, cluster_{cluster}, election_{election} {}
 
   /// Called after every engine input. Returns true if this node has just reached step 2 or 3 of admission.
   bool update(Now now);
@@ -33,7 +32,6 @@ class Admission : Component {
   [[nodiscard]] bool has_neighbours() const;
 
   ClusterState& cluster_;
-  const CatchUpClient& catch_up_client_;
   Election& election_;
 };
 

@@ -60,6 +60,11 @@ class Lifecycle : Component {
     if (is_joining(now)) return !is_copied() || withholds_;
     return !is_copied() && is_served_ && !is_leaving() && !is_overdue(now);
   }
+  [[nodiscard]] bool has_unresolved_seed() const { return !unresolved_seeds_.empty(); }
+  /// Returns true if the first copy has not advanced for `connect_timeout`, counted from the start if none has begun.
+  [[nodiscard]] bool is_overdue(Now now) const {
+    return now.steady - advanced_at_ >= options_.connect_timeout;
+  }
   [[nodiscard]] WallMs started_at() const { return started_.wall; }
   [[nodiscard]] bool is_copied() const { return start_ >= Start::copied; }
   [[nodiscard]] bool is_admitted() const { return start_ == Start::admitted; }
@@ -78,9 +83,6 @@ class Lifecycle : Component {
     return is_copied() || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
   }
   [[nodiscard]] bool needs_admission() const { return !is_admitted() && !options_.seeds.empty(); }
-  [[nodiscard]] bool is_overdue(Now now) const {
-    return now.steady - advanced_at_ >= options_.connect_timeout;
-  }
 
   Start start_ = options_.seeds.empty() ? Start::copied : Start::copying;
   Exit exit_ = Exit::staying;

@@ -129,6 +129,7 @@ void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
   if (std::exchange(requests_[link].is_for_region, false)) region_source_.on_complete();
   requests_[link].is_cancelled = false;
   has_met_source_ = has_met_source_ || !requests_[link].is_of_joiner;
+  has_copied_neighbour_ = has_copied_neighbour_ || (link.is_near() && !requests_[link].is_of_joiner);
   ever_caught_up_ = true;
   is_due_ = true;
 }
@@ -179,6 +180,10 @@ bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
     return requests_[other].is_for_region && is_receiving(other);
   };
   if (!link.is_near() && (region_source_.is_taken(now) || links_.any_established(is_for_region))) return true;
+  // A neighbour takes the first copy for the region, and relays it.
+  if (!link.is_near() && !cluster_.lifecycle.is_copied() &&
+      links_.any_established([](const Link& other) { return other.is_near(); }))
+    return true;
   // A push from another region is not relayed. After a partition, a relayed catch-up is about to begin.
   const bool is_new = now.steady - link.session.opened_at() < timing::lag_worth_pushing;
   const bool expects_catch_up = is_new || has_other_source(now, link);

@@ -36,6 +36,10 @@ class CatchUpClient : Component {
   void request_again(Now now, Link& link);
   /// Returns true once any catch-up has completed since the store was last emptied.
   [[nodiscard]] bool ever_caught_up() const { return ever_caught_up_; }
+  /// Returns true once a catch-up has completed from a peer other than a joining neighbour.
+  [[nodiscard]] bool has_met_source() const { return has_met_source_; }
+  /// Returns true once a catch-up has completed from a neighbour that had joined.
+  [[nodiscard]] bool has_copied_neighbour() const { return has_copied_neighbour_; }
   /// Called every round. Coordinates the large catch-ups from other regions with the neighbours.
   void on_round(Now now);
   /// Returns true if this peer should not be invited to send missing writes. Either another peer is already
@@ -141,7 +145,7 @@ class CatchUpClient : Component {
   Resync resync_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;
-  bool has_met_source_ = false;  // A catch-up from a peer that had finished joining has completed.
+  bool has_met_source_ = false, has_copied_neighbour_ = false;
   bool is_restored_ = options_.restart.restored.has_value();  // The store has values to lose from the start.
   Source source_;
   std::map<Origin, CatchUp> cut_off_;  // Catch-ups that lost their link and can resume, by sender.

@@ -71,11 +71,17 @@ void Connector::reset_budgets(Now now) {
     ++dialling;
     presumed_dead += link.session.dialled().presumed_dead;
   }
+  // A joining neighbour may know no more members than this node does.
+  const bool awaits_source =
+      cluster_.lifecycle.is_joining(now) && !links_.any_established([](const Link& link) {
+        return link.roles.peer_role() != Role::none && !link.roles.is_joining();
+      });
   const auto left = [](std::size_t limit, std::size_t used) { return limit - std::min(limit, used); };
   dials_left_ = left(limits::dials_max, dialling);
   presumed_dead_left_ = left(limits::dials_presumed_dead_max, presumed_dead);
   unknown_seeds_left_ = left(limits::strangers_max, unknown);
-  if (!links_.established().empty()) unknown_seeds_left_ = now.steady >= next_unknown_seed_ ? 1 : 0;
+  if (!links_.established().empty() && !awaits_source)
+    unknown_seeds_left_ = now.steady >= next_unknown_seed_ ? 1 : 0;
 }
 
 /// Returns the time until which to postpone a due target, or nullopt if the target should be dialled now.

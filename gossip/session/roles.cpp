@@ -9,13 +9,31 @@ void Sessions::settle(Now now) {
     cluster_.topology.schedule_review();
   if (cluster_.topology.take_review(now) && !cluster_.lifecycle.is_closing()) update_roles(now);
   if (!cluster_.lifecycle.is_leaving()) replication_.catch_up_client.request_if_due(now);
-  if (replication_.catch_up_client.ever_caught_up()) cluster_.lifecycle.become_copied();
+  if (!cluster_.lifecycle.is_copied() && has_first_copy(now)) cluster_.lifecycle.become_copied();
   if (replication_.sender.relay_if_due(now)) replication_.backlog.release_streamed(now);
   replication_.handover_sender.pump_if_due(now);
   replication_.handover_receiver.pump_if_due(now);
   replication_.spare_keeper.answer_if_due();
   note_warmth(now);
   if (cluster_.lifecycle.is_leaving()) finish_leaving(now);
+}
+
+/// A catch-up from a joining neighbour proves nothing, because that neighbour may be empty too.
+bool Sessions::has_first_copy(Now now) const {
+  const CatchUpClient& client = replication_.catch_up_client;
+  if (!client.ever_caught_up()) return false;
+  if (client.has_copied_neighbour() || cluster_.lifecycle.is_overdue(now)) return true;
+  const auto is_incomplete = [&](const Link& link) {
+    // Either clock may be ahead, so the earlier of the two times counts.
+    const WallMs start = std::min(cluster_.lifecycle.started_at(), link.peer().wall);
+    return !link.progress.is_quarantined() && cluster_.watermarks.of(link.peer().origin).ms() < start;
+  };
+  if (links_.any_established(is_incomplete)) return false;
+  if (client.has_met_source()) return true;
+  const auto is_abroad = [&](const Member* member) { return member->region != options_.region; };
+  return !cluster_.lifecycle.has_unresolved_seed() && !cluster_.dialer.has_untried_seed() &&
+         (links_.any_established([](const Link& link) { return !link.is_near(); }) ||
+          std::ranges::none_of(cluster_.peers.running_members(), is_abroad));
 }
 
 bool Sessions::is_warm(Now now) const {
