@@ -46,6 +46,12 @@ struct Operation {
   std::optional<Version> lost = std::nullopt;
   /// If set, the entry expires at exactly this time instead of after `ttl`.
   std::optional<WallMs> expires = std::nullopt;
+
+  /// Returns true if the operation replaces or erases the entry, whatever it is.
+  [[nodiscard]] bool is_blind() const {
+    return condition == Condition::always &&
+           (action == Action::erase || (action == Action::set && !keeps_expiry));
+  }
 };
 
 /// The terms of an operation that belong to the node which executes it.

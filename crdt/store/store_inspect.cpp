@@ -36,6 +36,17 @@ std::optional<Version> StoreCore::wanted(KeyHash key_hash, WallMs wall) {
   return locked.meta().version();
 }
 
+bool StoreCore::is_unavailable(KeyHash key_hash, WallMs wall) {
+  if (!expects_withheld_.load(std::memory_order_relaxed)) return false;
+  const WallMs now = clock_.now(wall);
+  const LockedKey locked{*this, lookup_key(key_hash)};
+  const Known& known = locked.known;
+  if (!known || !locked.shard.withholds(locked.meta().as_of)) return false;
+  if (!known.cell) return locked.shard.may_revive(known, now);
+  return locked.shard.is_valid(*known.block(), now) && !known.block()->is_absent() &&
+         known.block()->fresh_until() > now;
+}
+
 bool StoreCore::has_trace(KeyHash key_hash) {
   const LockedKey locked{*this, lookup_key(key_hash)};
   return !locked.known && locked.shard.stubs().traces().contains(locked.key.place);

@@ -56,6 +56,11 @@ std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
 void Calls::ask(Now now, Table::iterator entry) {
   auto& [id, call] = *entry;
   call.uploaded = 0;
+  // No decider can know a withheld key yet. Just after the start, a confirmation of the snapshot may be near.
+  if (store_.is_unavailable(call.hash, now.wall) && !call.operation.view().is_blind()) {
+    call.awaits_value = true;
+    return lifecycle_.holds_callers(now) ? pause(now, call) : give_up(now, entry, Outcome::unreachable);
+  }
   if (call.terms.is_alone || election_.decides(call.hash)) {
     call.state = State::asking_self;
     call.asked = {};

@@ -22,14 +22,15 @@ namespace geolru::gossip {
 class Calls : Component {
  public:
   Calls(Context& context, Replica& replica, Sender& sender, Fetcher& fetcher, const Election& election,
-        Decider& decider, Waiters& waiters)
+        Decider& decider, Waiters& waiters, const Lifecycle& lifecycle)
       : Component{context},
         replica_{replica},
         sender_{sender},
         fetcher_{fetcher},
         election_{election},
         decider_{decider},
-        waiters_{waiters} {}
+        waiters_{waiters},
+        lifecycle_{lifecycle} {}
 
   /// See Engine::decide().
   [[nodiscard]] std::optional<Decision> begin(Now now, const CallRequest& request);
@@ -107,6 +108,7 @@ class Calls : Component {
   const Election& election_;
   Decider& decider_;
   Waiters& waiters_;
+  const Lifecycle& lifecycle_;
   Table calls_;                                       // Invariant: at most limits::atomic_calls_max.
   PerLink<std::optional<SteadyMs>> overdue_{links_};  // When a request to the neighbour last timed out.
   std::optional<CallId> beginning_;                   // The call that begin() is working on, and its result.

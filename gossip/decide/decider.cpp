@@ -137,6 +137,10 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
   if (!can_answer || now.steady >= request.deadline ||
       (request.large_bytes != 0 && !accepts_part(request, upload)))
     return {{.outcome = Outcome::moved}};
+  // A caller without a snapshot of its own does not know that the key is withheld.
+  if (!request.asker.is_local() && !operation.is_blind() &&
+      store_.is_unavailable(store_.hash(operation.key), now.wall))
+    return {{.outcome = Outcome::moved}};
   crdt::Execution how{.copy = request.copy.get(), .held_by_caller = request.held};
   if (!request.asker.is_local()) how.value_bytes_max = limits::whole_value_bytes_max;
   if (request.large_bytes != 0) {

@@ -21,7 +21,8 @@ class Deciding : Component {
         confirmations_{context, election_, cluster.lifecycle},
         waiters_{context, cluster, replication, confirmations_},
         decider_{context, replication.replica, replication.transfers, fetcher, election_, waiters_},
-        calls_{context, replication.replica, replication.sender, fetcher, election_, decider_, waiters_} {}
+        calls_{context,  replication.replica, replication.sender, fetcher, election_, decider_,
+               waiters_, cluster.lifecycle} {}
 
   /// See the methods of the same names in engine.hpp.
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);

@@ -4,7 +4,7 @@
 namespace geolru::gossip {
 
 Whereabouts Fetcher::locate(Now now, crdt::KeyHash hash) {
-  if (store_.hides_replicas()) return Whereabouts::unreachable;
+  if (store_.hides_replicas() || store_.is_unavailable(hash, now.wall)) return Whereabouts::unreachable;
   const std::optional<crdt::Outgoing> held = store_.peek(hash);
   if (held && store_.serves(*held, now.wall)) return Whereabouts::elsewhere;
   if (cluster_.stalls.is_behind(now) || cluster_.lifecycle.is_joining(now) ||

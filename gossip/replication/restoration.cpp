@@ -10,6 +10,9 @@ namespace {
 constexpr std::size_t runs_inherited_max = 256;
 /// A witness's age is measured with the delay of a message, so small improvements are not announced.
 constexpr Ms witness_news_min{1'000};
+/// A withheld key is unavailable for this long after the start. It then counts as absent, because the member that
+/// would confirm it may never return.
+constexpr Ms unavailable_for{120'000};
 
 }  // namespace
 
@@ -94,6 +97,7 @@ void Restoration::on_tick(Now now) {
   confirm_if_all_returned(now);
   if (!unconfirmed_) return;
   const Ms waited = now.steady - started_.steady;
+  store_.expect_withheld(withholds() && waited < unavailable_for);
   if (withholds() && options_.restart.serves_unconfirmed && waited >= options_.connect_timeout) {
     outbox_.log(now, Severity::warning, Topic::snapshot, "unconfirmed",
                 "serving the values of the snapshot although no peer has confirmed them, because "
@@ -124,6 +128,7 @@ void Restoration::give_up_some(Now now) {
 
 void Restoration::start_from_nothing() {
   cluster_.lifecycle.set_withholding(false);
+  store_.expect_withheld(false);
   unconfirmed_.reset();
   timers_.stop(Timer::restoration);
   witness_since_.reset();
@@ -137,6 +142,7 @@ void Restoration::release_above(Hlc withheld) {
   store_.withhold_up_to(withheld);
   unconfirmed_->withheld_up_to = withheld;
   cluster_.lifecycle.set_withholding(withholds());
+  if (!withholds()) store_.expect_withheld(false);
   was_released_ = true;
 }
 

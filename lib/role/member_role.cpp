@@ -90,6 +90,7 @@ class MemberRole final : public Role {
   std::optional<crdt::Ms> ttl(std::string_view key) override { return store_.ttl(key, port_.wall()); }
 
   KeyPresence presence(std::string_view key) override {
+    if (store_.is_unavailable(store_.hash(key), port_.wall())) return KeyPresence::withheld;
     if (!has_peers()) return KeyPresence::absent;
     const std::optional<crdt::Version> wanted = store_.wanted(store_.hash(key), port_.wall());
     if (wanted && *wanted != crdt::Version{}) return KeyPresence::elsewhere;
@@ -102,6 +103,7 @@ class MemberRole final : public Role {
 
   bool is_worth_fetching(const Miss& miss, bool is_checked) override {
     if (!core_.may_ask()) return false;
+    if (is_checked && store_.is_unavailable(store_.hash(miss.key), port_.wall())) return true;
     // Only the engine knows whether this node has just stalled, and so may lack a newer write.
     if (!port_.is_alone() &&
         (is_checked || port_.is_joining() || store_.wanted(store_.hash(miss.key), port_.wall())))
