@@ -1,5 +1,7 @@
 #include "gossip/cluster/clock_watch.hpp"
 
+#include <utility>
+
 namespace geolru::gossip {
 namespace {
 
@@ -26,32 +28,46 @@ ClockWatch::PeerClocks ClockWatch::measure(Now now) const {
 }
 
 ClockWatch::Change ClockWatch::on_tick(Now now) {
+  const bool was_wrong = is_wrong();
+  compare_with_peers(now);
+  leads_ = was_wrong && store_.clock().ahead_of(now.wall) > drift_max_;
+  if (was_wrong == is_wrong()) return Change::none;
+  return was_wrong ? Change::recovered : Change::quarantined;
+}
+
+bool ClockWatch::wait_out_lead(Now now) {
+  const bool was_wrong = is_wrong();
+  if (!std::exchange(leads_, true)) {
+    outbox_.log(now, Severity::warning, Topic::own_clock, "lead", "this node's stamps are ",
+                store_.clock().ahead_of(now.wall),
+                " ahead of its corrected clock, so it sends its writes only once the clock has reached them");
+  }
+  return !was_wrong;
+}
+
+void ClockWatch::compare_with_peers(Now now) {
   const auto [links, others] = measure(now);
   peers_ = peer_median(others);
   clocks_apart_ = 0;
   for (std::size_t i = 0; i < links.size(); ++i) warn_if_apart(now, *links[i], others[i]);
-  const Offset median = is_wrong_ && others.size() == 1 ? others.front() : median_offset(others);
+  const Offset median = is_off_ && others.size() == 1 ? others.front() : median_offset(others);
   // Nodes accept each other's stamps if their clocks differ by at most max_drift. That holds for any two
   // clocks that are each within half of max_drift of the median.
   const Ms limit = drift_max_ / 2;
   const bool is_off = median.least > limit || median.most < -limit;
-  if (!is_wrong_) {
-    if (!is_off) return Change::none;
+  if (!is_off_) {
+    if (!is_off) return;
     outbox_.log(now, Severity::error, Topic::own_clock, std::string_view{}, "this node's clock is ",
                 behind_by(median.middle()),
                 " the others': it serves and listens, and sends nothing until the clock is right");
-    is_wrong_ = true;
-    return Change::quarantined;
+    is_off_ = true;
+    return;
   }
-  if (others.empty() || is_off) {
-    agrees_since_.reset();
-    return Change::none;
-  }
+  if (others.empty() || is_off) return agrees_since_.reset();
   if (!agrees_since_) agrees_since_ = now.steady;
-  if (now.steady - *agrees_since_ < timing::clock_right_for) return Change::none;
+  if (now.steady - *agrees_since_ < timing::clock_right_for) return;
   agrees_since_.reset();
-  is_wrong_ = false;
-  return Change::recovered;
+  is_off_ = false;
 }
 
 /// Counts and warns of a peer whose clock differs from this node's by more than `max_drift`.

@@ -72,7 +72,12 @@ void HealthMonitor::add_link_problems(Now now, std::vector<Problem>& problems) c
 }
 
 void HealthMonitor::add_clock_problems(std::vector<Problem>& problems) const {
-  if (cluster_.clock_watch.is_wrong()) {
+  if (cluster_.clock_watch.only_leads()) {
+    add_problem(problems, "clock",
+                "this node's clock was set back, so it sends no writes until the clock has reached its "
+                "stamps, within ",
+                ClockWatch::lead_max);
+  } else if (cluster_.clock_watch.is_wrong()) {
     add_problem(problems, "clock",
                 "this node's clock differs from the median of the cluster by more than half of max_drift, so "
                 "it sends no writes; check the time synchronisation of this host");

@@ -51,12 +51,16 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
 }
 
 /// Peers can push the hybrid clock at most `max_drift` ahead of the wall time, so a lead of twice that means
-/// that this node's own clock was wrong. Its writes would then beat newer ones, so the store is emptied.
-/// A cache without peers has no such conflicts.
+/// that this node's own clock was wrong. Its writes would then beat newer ones. A small lead is waited out,
+/// and a larger one empties the store. A cache without peers has no such conflicts.
 void Incarnation::check_own_clock(Now now) {
   if (!store_.options().replicated) return;
   const Ms ahead = store_.clock().ahead_of(now.wall);
   if (ahead <= 2 * store_.clock().drift_max()) return;
+  if (ahead <= ClockWatch::lead_max) {
+    if (cluster_.clock_watch.wait_out_lead(now)) enter_quarantine(now);
+    return;
+  }
   new_incarnation(now, "its hybrid clock is " + std::to_string(ahead.count()) + " ms ahead of its wall time",
                   Keep::nothing);
 }
@@ -77,18 +81,8 @@ void Incarnation::enter_quarantine(Now now) {
   }
 }
 
-/// Resumes sending, now that the clocks agree again. If the hybrid clock is still far ahead, restarts empty
-/// instead, because writes stamped in the future would beat newer writes of other nodes.
 void Incarnation::end_quarantine(Now now) {
   cluster_.topology.schedule_review();
-  const Ms ahead = store_.clock().ahead_of(now.wall);
-  if (ahead > store_.clock().drift_max()) {
-    new_incarnation(now,
-                    "the clock is right again, and some writes are stamped " + std::to_string(ahead.count()) +
-                        " ms ahead of it",
-                    Keep::nothing);
-    return;
-  }
   outbox_.log(now, Severity::warning, Topic::own_clock, std::string_view{},
               "this node's clock agrees with the others' again: it sends what it held back");
   cluster_.roster.write_self(now, false);

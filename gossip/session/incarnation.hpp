@@ -17,7 +17,7 @@ class Incarnation : Component {
   /// Closes all links and takes a new origin. Logs `why`, and empties the store if `keep` is Keep::nothing.
   void new_incarnation(Now now, const std::string& why, Keep keep);
 
-  /// Restarts with an empty store if the hybrid clock is more than twice `max_drift` ahead of the wall time.
+  /// Reacts if the hybrid clock is more than twice `max_drift` ahead of the wall time.
   void check_own_clock(Now now);
   /// Called periodically. Stops sending writes while this node's clock is far from its peers' clocks.
   void check_clock(Now now);

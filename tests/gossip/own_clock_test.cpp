@@ -4,7 +4,7 @@
 
 using namespace geolru::gossip;
 
-TEST_CASE("own clock: more than two drifts above the wall time a node begins from nothing, peers or none",
+TEST_CASE("own clock: more than 10 s above the wall time a node begins from nothing, peers or none",
           "[skew]") {
   for (const bool has_peer : {false, true}) {
     Wires wires;
@@ -32,7 +32,7 @@ TEST_CASE("own clock: more than two drifts above the wall time a node begins fro
 }
 
 TEST_CASE("own clock: a life that begins when the clock is right again is a member at once", "[skew]") {
-  for (const Ms blip : {1'500ms, 15'000ms, 60'000ms, 61'000ms}) {
+  for (const Ms blip : {10'500ms, 15'000ms, 60'000ms, 61'000ms}) {
     Wires wires;
     auto& a = wires.add();
     auto& b = wires.add(joining({&a}));
@@ -53,6 +53,29 @@ TEST_CASE("own clock: a life that begins when the clock is right again is a memb
     wires.run(500ms);
     CHECK(wires.get(b, "k") == "v");
   }
+}
+
+TEST_CASE("own clock: a node waits out a small lead, and then sends its writes with their stamps", "[skew]") {
+  const Ms lead = GENERATE(1'500ms, 9'000ms);
+  Wires wires;
+  auto& a = wires.add();
+  auto& b = wires.add(joining({&a}));
+  settle(wires, a, b);
+  wires.set(a, "session", "in");
+  wires.run(1s);
+  b.wall_offset = lead;
+  const Stamp logout = wires.erase(b, "session");
+  wires.set(b, "login", "v");
+  b.wall_offset = 0ms;
+  wires.act(b, [&](Engine& engine, Now now) { engine.clock_stepped(now, {-lead}); });
+  wires.run(lead - 600ms);
+  CHECK(b.engine->clock_is_wrong());
+  CHECK(wires.get(a, "session") == "in");
+  wires.run(2s);
+  CHECK_FALSE(b.engine->clock_is_wrong());
+  CHECK(b.stats().lives_from_nothing == 0);
+  CHECK(wires.get(a, "login") == "v");
+  CHECK(a.store->peek(a.store->hash("session"))->meta.stamp == logout);
 }
 
 TEST_CASE("own clock: a step of the system's clock is logged whether or not it is followed, and folded",

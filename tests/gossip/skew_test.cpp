@@ -195,9 +195,9 @@ TEST_CASE("skew: a clock at the edge of the drift makes no honest node refuse an
   }
 }
 
-TEST_CASE("skew: once the clock is right the node begins from nothing, and its wrong writes are gone",
+TEST_CASE("skew: after a lead of over 10 s the node begins from nothing, and its wrong writes are gone",
           "[skew]") {
-  Trio trio{3s};
+  Trio trio{13s};
   trio.wires.set(trio.a, "contested", "honest");
   trio.wires.set(trio.off, "contested", "from the future");
   trio.wires.set(trio.off, "own", "v");
@@ -410,6 +410,7 @@ TEST_CASE("skew: a life that begins as an outlier is no member, and is sent all 
   far.wall_offset = -400ms;
   wires.run(5s);
   REQUIRE(far.engine->clock_is_wrong());
+  far.store->set("ahead", "v", hour, wires.wall(far) + 11s);
   far.wall_offset = -2s;
   wires.act(far, [](Engine& engine, Now now) { engine.clock_stepped(now, {-1'600ms}); });
   wires.run(10s);
@@ -471,9 +472,8 @@ TEST_CASE("skew: who asks one that is silent is told that it has stopped", "[ske
   }));
 }
 
-TEST_CASE("skew: writes that are stamped more than one drift ahead are gone when the silence ends",
-          "[skew]") {
-  const Ms ahead = GENERATE(400ms, 900ms);  // Beyond two drifts they would go at once.
+TEST_CASE("skew: the silence lasts while writes are stamped more than one drift ahead", "[skew]") {
+  const Ms ahead = GENERATE(400ms, 900ms);
   ToldClocks clocks{{Origin{77}, Origin{78}}};
   Wires& wires = clocks.wires;
   Wires::Node& node = clocks.node;
@@ -484,6 +484,8 @@ TEST_CASE("skew: writes that are stamped more than one drift ahead are gone when
     node.store->set("k", "v", hour, wires.wall(node) + ahead);
     wires.run(100ms);
   }
-  REQUIRE_FALSE(node.engine->clock_is_wrong());
-  CHECK(wires.get(node, "k") == (ahead == 400ms ? "v" : "-"));
+  CHECK(node.engine->clock_is_wrong() == (ahead == 900ms));
+  wires.run(600ms);
+  CHECK_FALSE(node.engine->clock_is_wrong());
+  CHECK(wires.get(node, "k") == "v");
 }
