@@ -284,7 +284,11 @@ class Siege {
                              .is_settled = input_.flag(),
                              .round_bytes = static_cast<std::uint32_t>(number())};
       case 17:
-        return Candidacy{static_cast<Rank>(input_.next() % 4), number() & 3, number() & 3, hlc(),
+        return Candidacy{static_cast<Rank>(input_.next() % 4),
+                         number() & 3,
+                         number() & 3,
+                         hlc(),
+                         input_.flag(),
                          input_.flag()};
       case 18:
         return decide_request();

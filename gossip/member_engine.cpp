@@ -63,6 +63,7 @@ struct MemberEngine::Dispatch {
   void operator()(const Digest& digest) {
     verdict = r.receiver.on_digest(now, link, digest);
     s.cluster_.lifecycle.on_streams_changed(now);
+    if (!digest.watermarks.empty()) s.cluster_.impairments.arrears().on_report(now, link);
   }
   void operator()(const ReceivedRecords& records) {
     verdict = r.receiver.on_records(now, link, records);
@@ -256,6 +257,8 @@ void MemberEngine::on_round(Now now) {
   replication_.replica.apply_early_watermarks(now);
   cluster_.absences.on_round(now, cluster_.stalls);
   cluster_.inflow.on_round(now);
+  cluster_.impairments.on_round(
+      now, cluster_.lifecycle.is_copied() && replication_.catch_up_client.ever_caught_up());
   replication_.replica.keep_uncovered(now);
   store_.set_applied_before(cluster_.freshness.applied_before(now));
   replication_.backlog.update_acknowledged(now);
@@ -302,6 +305,10 @@ void MemberEngine::on_gossip_round(Now now) {
     reserve_watch_.on_tick(now, is_ready(now), replication_.backlog.is_peer_absent());
   replication_.auditor.begin_round(now);
   replication_.invitations.gossip(now);
+  for (const auto& [origin, link] : links_.established()) {
+    if (cluster_.impairments.arrears().wants_reports() && is_good_neighbour(now, *link))
+      replication_.digests.send_note(*link, Request::report);
+  }
 }
 
 SteadyMs MemberEngine::deadline() const {

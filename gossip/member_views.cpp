@@ -21,9 +21,11 @@ std::vector<MemberView> MemberEngine::members(Now now) const {
         view_of(now, {.origin = origin, .began = peer.began, .region = peer.region, .name = peer.name}));
   }
   for (MemberView& view : views) {
+    if (view.self) view.stands_aside = cluster_.impairments.stands_aside(now);
     const Link* const link = links_.with(view.origin);
     if (link == nullptr) continue;
     view.linked = true;
+    view.stands_aside = link->is_near() && (link->roles.stands_aside() || link->progress.is_quarantined());
     view.zone = link->peer().zone;
     if (link->clock.is_measured()) view.round_trip = link->clock.round_trip();
     view.congestion = link->session.congestion();

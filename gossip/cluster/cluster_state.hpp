@@ -3,6 +3,7 @@
 #pragma once
 
 #include "gossip/cluster/cluster_view.hpp"
+#include "gossip/cluster/impairments.hpp"
 #include "gossip/cluster/inflow.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
 #include "gossip/cluster/ownership.hpp"
@@ -22,6 +23,7 @@ struct ClusterState {
         stalls{context, watermarks, membership},
         lifecycle{context, now},
         clock_watch{context},
+        impairments{context, view, dialer, clock_watch},
         origin_evictor{context, view},
         ownership{context, membership},
         topology{context, now, view, clock_watch},
@@ -37,6 +39,7 @@ struct ClusterState {
   Stalls stalls;
   Lifecycle lifecycle;
   ClockWatch clock_watch;
+  Impairments impairments;
   OriginEvictor origin_evictor;
   Ownership ownership;
   Topology topology;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gossip/core/address.hpp"
+#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 namespace {
@@ -153,7 +154,7 @@ void Dialer::succeeded(LinkId link, Origin origin) {
   target.has_answered = true;
   target.failing_since = SteadyMs::max();
   target.failures = target.misled = 0;
-  target.backoff_until = target.dead_backoff_until = {};
+  target.backoff_until = target.dead_backoff_until = target.refuses_until = {};
 }
 
 Dialer::Target* Dialer::detach(LinkId link) {
@@ -193,9 +194,18 @@ void Dialer::offended(SteadyMs now, LinkId link, Origin peer) {
   }
 }
 
-void Dialer::ended(SteadyMs now, LinkId link, bool refused) {
+std::vector<Address> Dialer::refusing_seeds(SteadyMs now) const {
+  std::vector<Address> seeds;
+  for (const auto& [address, target] : targets_) {
+    if (!target.seed.empty() && now < target.refuses_until) seeds.push_back(address);
+  }
+  return seeds;
+}
+
+void Dialer::ended(SteadyMs now, LinkId link, bool refused, bool were_credentials_refused) {
   Target* target = detach(link);
   if (target == nullptr) return;
+  target->refuses_until = refused || were_credentials_refused ? now + timing::refusal_kept : SteadyMs{};
   if (!target->has_answered) target->failing_since = std::min(target->failing_since, now);
   target->next = target->backoff_until =
       now + (refused ? refused_wait : dial_retry.jittered(target->failures, random_));

@@ -53,8 +53,11 @@ class Dialer {
   std::optional<Ms> misled(SteadyMs now, LinkId link);
   /// Called after a protocol error on any link. Detaches the link, and backs off all addresses of `peer`.
   void offended(SteadyMs now, LinkId link, Origin peer);
-  /// Called when a link has closed. If the handshake was `refused`, the next dial waits much longer.
-  void ended(SteadyMs now, LinkId link, bool refused);
+  /// Called when a link has closed. If the handshake was `refused`, the next dial waits much longer. Wrong credentials
+  /// keep the short back-off, because they may be replaced at any time.
+  void ended(SteadyMs now, LinkId link, bool refused, bool were_credentials_refused = false);
+  /// Returns the addresses of the seeds whose latest dial was recently refused, for a setting or for the credentials.
+  [[nodiscard]] std::vector<Address> refusing_seeds(SteadyMs now) const;
   /// Returns the seed for which the link was dialled, or an empty string.
   [[nodiscard]] std::string seed_of(LinkId link) const;
   [[nodiscard]] const std::string& seed_at(const std::string& target) const {
@@ -88,6 +91,7 @@ class Dialer {
     SteadyMs backoff_until{};       // dial_soon() does not schedule a dial before this time.
     SteadyMs dead_backoff_until{};  // End of the longer back-off for a member that is presumed dead.
     SteadyMs failing_since = SteadyMs::max();  // The first of the failed dials in a row.
+    SteadyMs refuses_until{};                  // The latest dial was refused, which counts until this time.
     unsigned failures = 0;
     unsigned misled = 0;    // Number of consecutive dials that reached the wrong node.
     unsigned offences = 0;  // Number of recent protocol errors.

@@ -52,6 +52,7 @@ enum class Topic : std::uint8_t {
   clock_followed,  // The wall time followed a step of the system clock.
   clock_not_followed,
   clocks_apart,
+  stands_aside,
   new_incarnation,
   resync,
   values_dropped,  // A resync dropped values.

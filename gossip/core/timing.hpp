@@ -69,7 +69,9 @@ inline constexpr Ms member_lifetime{300'000};  ///< A membership record expires 
 inline constexpr Ms member_rewrite{100'000};   ///< Interval at which a node renews its own record.
 /// Pause before a node renews its membership record early, to beat a newer record with its name and address.
 inline constexpr Backoff reclaim_retry{Ms{1'000}, Ms{64'000}};
-inline constexpr Ms dial_again{1'000};       ///< Delay before a postponed dial is considered again.
+inline constexpr Ms dial_again{1'000};  ///< Delay before a postponed dial is considered again.
+/// How long a refused handshake counts. Retries come every 10 s, and renew the refusal.
+inline constexpr Ms refusal_kept{30'000};
 inline constexpr Ms gone_dial_again{3'000};  ///< Interval for rechecking a member that is presumed dead.
 /// A seed that may be a load balancer is redialled, because each dial may reach a different node. The
 /// interval grows between these values with the node's age, and `Connector::defer_shared` adds to it.

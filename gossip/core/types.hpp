@@ -155,6 +155,7 @@ struct MemberView {
   std::size_t held_back = 0;            ///< Records that wait because the member's clock is too far behind.
   std::string congestion;               ///< The link's TCP congestion control, or empty if unknown.
   std::string zone;
+  bool stands_aside = false;  ///< See geolru::Member::stands_aside.
 };
 
 /// How far this node is behind another region. See geolru::Staleness.

@@ -31,7 +31,9 @@ void Deciding::update_election(Now now) {
                          .is_resyncing = replication_.catch_up_client.resync().is_running(),
                          .is_draining = cluster_.ownership.is_draining(),
                          .is_quarantined = replication_.replica.is_quarantined(),
-                         .is_leaving = cluster_.lifecycle.is_leaving()});
+                         .is_leaving = cluster_.lifecycle.is_leaving(),
+                         .misses_neighbour = cluster_.impairments.misses_neighbour(),
+                         .stands_aside = cluster_.impairments.stands_aside(now)});
   if (election_.take_stalled()) calls_.on_stall(now);
 }
 

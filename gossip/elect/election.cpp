@@ -122,6 +122,7 @@ Rank Election::rank_deserved() const {
   if (neighbours_.empty()) return fitness_.is_leaving ? rank_ : Rank::full;
   if (fitness_.is_leaving || fitness_.is_quarantined || !fitness_.has_caught_up) return Rank::none;
   if (options_.advertise.empty()) return Rank::undialable;
+  if (fitness_.misses_neighbour || fitness_.stands_aside) return Rank::spare;
   return fitness_.is_warm && !fitness_.is_resyncing && !fitness_.is_draining ? Rank::full : Rank::spare;
 }
 
@@ -197,10 +198,16 @@ void Election::announce() {
   for (const auto& [origin, link] : links_.established()) {
     if (!speaks_decide(*link)) continue;
     const Neighbour& neighbour = neighbours_[origin];
-    const Candidacy candidacy{rank_, term_, neighbour.is_live ? neighbour.heard.term : 0, last_decision_,
-                              joined_in_ == 0 && link->peer().version >= protocol_version_of_read_reports};
+    const Candidacy candidacy{rank_,
+                              term_,
+                              neighbour.is_live ? neighbour.heard.term : 0,
+                              last_decision_,
+                              joined_in_ == 0 && link->peer().version >= protocol_version_of_read_reports,
+                              fitness_.stands_aside && link->peer().version >= protocol_version_of_replays};
     std::optional<Candidacy>& told = told_[*link];
-    if (told && told->term == candidacy.term && told->yields_to == candidacy.yields_to) continue;
+    if (told && told->term == candidacy.term && told->yields_to == candidacy.yields_to &&
+        told->stands_aside == candidacy.stands_aside)
+      continue;
     if (!has_room_for_calls(*link)) continue;
     outbox_.send(*link, candidacy);
     told = candidacy;

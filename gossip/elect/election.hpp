@@ -41,6 +41,8 @@ struct Fitness {
   bool is_draining = false;
   bool is_quarantined = false;
   bool is_leaving = false;
+  bool misses_neighbour = false;
+  bool stands_aside = false;
 
   friend bool operator==(const Fitness&, const Fitness&) = default;
 };

@@ -86,6 +86,11 @@ class LinkRoles {
   /// Returns true if the peer is a neighbour that has received its share of the keys and is neither draining
   /// nor resyncing. Such a neighbour has all confirmed writes.
   [[nodiscard]] bool is_warm() const { return candidacy_.rank == Rank::full; }
+  [[nodiscard]] bool stands_aside() const { return candidacy_.stands_aside; }
+  /// Returns true if the peer is a neighbour that could take over this node's callers, by its own account.
+  [[nodiscard]] bool is_fit() const {
+    return candidacy_.rank >= Rank::spare && !is_draining() && !stands_aside();
+  }
   /// Returns true if the peer is a neighbour that is taking or giving up its share of the keys.
   [[nodiscard]] bool is_moving_keys() const { return candidacy_.rank == Rank::spare || is_draining(); }
 

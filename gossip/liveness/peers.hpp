@@ -24,6 +24,10 @@ enum class PeerState : std::uint8_t { linked, heard_of, suspect, unreachable };
 [[nodiscard]] inline bool is_live_neighbour(Now now, const Link& link) {
   return link.is_near() && !link.progress.is_quarantined() && is_heard(now, &link);
 }
+/// Returns true if the peer is a neighbour to which this node could point its callers.
+[[nodiscard]] inline bool is_good_neighbour(Now now, const Link& link) {
+  return is_live_neighbour(now, link) && link.peer().serves && link.roles.is_fit();
+}
 
 class Peers : Component {
  public:

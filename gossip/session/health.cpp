@@ -1,15 +1,13 @@
 #include "gossip/session/health.hpp"
 
-#include <utility>
+#include <algorithm>
 
 namespace geolru::gossip {
 namespace {
 
-/// How long a refused handshake is reported as a problem. Retries come every 10 s, and renew the report.
-constexpr Ms refusal_shown_for{30'000};
-
 /// A node that has links reports a seed only after this long, since members start one by one.
 constexpr Ms seed_patience{30'000};
+constexpr std::size_t named_seeds_max = 8;
 
 Words and_more(std::size_t count) { return count > 1 ? Words{" (and ", count - 1, " more)"} : Words{}; }
 
@@ -20,19 +18,13 @@ void add_problem(std::vector<Problem>& problems, const char* code, const Parts&.
 
 }  // namespace
 
-void HealthMonitor::on_dial_failed(Now now, const Address& seed, bool were_credentials_refused) {
-  if (were_credentials_refused) {
-    tls_refusal_ = {seed, now.steady};
-  } else if (tls_refusal_ && tls_refusal_->first == seed) {
-    tls_refusal_.reset();
-  }
-}
-
 Health HealthMonitor::report(Now now) const {
   Health health{.ready = cluster_.lifecycle.is_ready(now)};
   health.caught_up = health.ready && cluster_.freshness.is_caught_up(now);
   add_link_problems(now, health.problems);
   add_clock_problems(health.problems);
+  if (cluster_.impairments.stands_aside(now))
+    add_problem(health.problems, "stands_aside", cluster_.impairments.describe(now));
   add_member_problems(now, health.problems);
   if (!health.caught_up && !links_.established().empty()) {
     add_problem(
@@ -43,17 +35,31 @@ Health HealthMonitor::report(Now now) const {
   return health;
 }
 
+/// A refusal in the TLS handshake has no reason, and is reported only if this node `lacks_seed` or cannot become warm.
+void HealthMonitor::add_refusal(Now now, bool lacks_seed, std::vector<Problem>& problems) const {
+  const auto blocking =
+      cluster_.lifecycle.is_warm() ? std::vector<Address>{} : cluster_.impairments.refusing_seeds(now);
+  std::string names;
+  for (const Address& seed : std::span{blocking}.first(std::min(blocking.size(), named_seeds_max)))
+    names += (names.empty() ? "" : ", ") + seed;
+  const Words effect = blocking.empty()
+                           ? Words{}
+                           : Words{". This node does not become warm while these seeds refuse it: ", names};
+  if (refusal_ && now.steady - refusal_->at < timing::refusal_kept)
+    return add_problem(problems, "refused", refusal_->reason, effect);
+  const std::vector<Address> refusing = cluster_.dialer.refusing_seeds(now.steady);
+  if (refusing.empty() || (!lacks_seed && blocking.empty())) return;
+  add_problem(problems, "refused", "the TLS handshake with the seed at ", refusing.front(),
+              " was refused; check that all nodes have the same cluster name, and the same secret or "
+              "certificates of one CA",
+              effect);
+}
+
 void HealthMonitor::add_link_problems(Now now, std::vector<Problem>& problems) const {
-  const bool is_refused = refusal_ && now.steady - refusal_->at < refusal_shown_for;
-  if (is_refused) add_problem(problems, "refused", refusal_->reason);
+  const bool is_refused = refusal_ && now.steady - refusal_->at < timing::refusal_kept;
   const bool is_alone = !is_refused && seed_failure_ && links_.established().empty();
   const auto seeds = cluster_.dialer.unreached_seeds(now.steady - seed_patience, cluster_.membership);
-  const bool is_tls_refused = tls_refusal_ && now.steady - tls_refusal_->second < refusal_shown_for;
-  if (!is_refused && is_tls_refused && (is_alone || !seeds.empty())) {
-    add_problem(problems, "refused", "the TLS handshake with the seed at ", tls_refusal_->first,
-                " was refused; check that all nodes have the same cluster name, and the same secret or "
-                "certificates of one CA");
-  }
+  add_refusal(now, is_alone || !seeds.empty(), problems);
   if (is_alone) {
     add_problem(problems, "seed_unreachable", *seed_failure_,
                 "; this node has no link, so check that a seed is running and reachable at that address");

@@ -4,7 +4,6 @@
 
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "gossip/cluster/cluster_state.hpp"
 
@@ -18,8 +17,6 @@ class HealthMonitor : Component {
   void on_seed_failed(const Words& reason) { seed_failure_ = reason; }
   /// An earlier failure of a seed does not explain why this node may later have no link.
   void on_linked() { seed_failure_.reset(); }
-  /// Called when a dial of a seed fails. Only the latest dial of an address says whether it refuses this node.
-  void on_dial_failed(Now now, const Address& seed, bool were_credentials_refused);
   void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }
 
   [[nodiscard]] Health report(Now now) const;
@@ -30,6 +27,7 @@ class HealthMonitor : Component {
     Words reason;
   };
 
+  void add_refusal(Now now, bool lacks_seed, std::vector<Problem>& problems) const;
   void add_link_problems(Now now, std::vector<Problem>& problems) const;
   void add_clock_problems(std::vector<Problem>& problems) const;
   void add_member_problems(Now now, std::vector<Problem>& problems) const;
@@ -37,8 +35,6 @@ class HealthMonitor : Component {
   const ClusterState& cluster_;
   std::optional<Words> seed_failure_;
   std::optional<Refusal> refusal_;
-  std::optional<std::pair<Address, SteadyMs>>
-      tls_refusal_;  // The seed whose TLS handshake failed last, and when.
 };
 
 }  // namespace geolru::gossip

@@ -22,6 +22,7 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
     last.left = true;
     if (cluster_.membership.merge(last, store_.clock().now(now.wall))) cluster_.roster.announce(last);
   }
+  if (keep == Keep::nothing) cluster_.impairments.on_emptying(now);
   for (Link* link : links_.each()) sessions_.disconnect(now, *link, "it begins a new life");
   replication_.sender.start_over();
   replication_.catch_up_client.start_over();

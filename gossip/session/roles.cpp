@@ -38,7 +38,8 @@ bool Sessions::has_first_copy(Now now) const {
 
 bool Sessions::is_warm(Now now) const {
   return cluster_.lifecycle.is_warm() ||
-         (cluster_.lifecycle.is_ready(now) && !replication_.handover_receiver.awaits_share(now));
+         (cluster_.lifecycle.is_ready(now) && !replication_.handover_receiver.awaits_share(now) &&
+          cluster_.impairments.refusing_seeds(now).empty());
 }
 
 void Sessions::update_roles(Now now) {

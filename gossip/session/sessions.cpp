@@ -60,7 +60,6 @@ void Sessions::log_no_connection(Now now, const Link& link, const std::string& r
                        ": ", reason);
   }
   health_.on_seed_failed(Words{"seed ", seed, " cannot be reached: ", reason});
-  health_.on_dial_failed(now, link.session.remote(), link.session.were_credentials_refused());
   outbox_.log(now, Severity::warning, Topic::seed_unreachable, seed + '\0' + link.session.remote(), "seed ",
               seed, seed == link.session.remote() ? Words{} : Words{" (", link.session.remote(), ")"},
               " cannot be reached, will retry: ", reason);
@@ -152,7 +151,8 @@ void Sessions::forget_link(Now now, Link& link, Ended ended) {
   replication_.handover_sender.forget(link);
   replication_.spare_sender.forget(link);
   replication_.catch_up_client.forget(now, link);
-  cluster_.dialer.ended(now.steady, link.id, ended == Ended::refused);
+  cluster_.dialer.ended(now.steady, link.id, ended == Ended::refused,
+                        link.session.were_credentials_refused());
   cluster_.topology.failed(link.is_established() ? link.peer().origin : link.session.dialled().expected,
                            now.steady);
   departure_.on_link_closed(link);

@@ -54,7 +54,7 @@ struct Wait {
 enum class Rank : std::uint8_t {
   none,        ///< The node is joining, leaving or quarantined, and decides nothing.
   undialable,  ///< The node has no address, so some neighbours may have no link with it.
-  spare,       ///< The node is draining, resyncing or not warm yet.
+  spare,       ///< The node is draining, resyncing, not warm yet or impaired.
   full,
 };
 
@@ -69,6 +69,7 @@ struct Candidacy {
   /// True if the sender is still joining. Confirmed writes need not wait for the sender, because it does not
   /// serve the values of other nodes yet.
   bool is_joining = false;
+  bool stands_aside = false;  ///< The sender points its callers to its neighbours. Sent since protocol 10.
 };
 
 /// Asks a key's decider to execute an operation. It is never sent again unless it was answered.

@@ -373,8 +373,12 @@ ReceivedHandover decode_one(schema::Handover::Reader from, Reading& reading) {
 }
 
 Candidacy decode_one(schema::Candidacy::Reader from) {
-  return {enumerator_up_to(Rank::full, from.getRank()), from.getTerm(), from.getYieldsTo(),
-          Hlc{from.getAfter()}, from.getIsJoining()};
+  return {enumerator_up_to(Rank::full, from.getRank()),
+          from.getTerm(),
+          from.getYieldsTo(),
+          Hlc{from.getAfter()},
+          from.getIsJoining(),
+          from.getStandsAside()};
 }
 
 Confirmation decode_one(schema::Confirmation::Reader from) {

@@ -499,6 +499,7 @@ Frame encode_one(const Candidacy& candidacy) {
     to.setYieldsTo(candidacy.yields_to);
     to.setAfter(candidacy.after.raw);
     to.setIsJoining(candidacy.is_joining);
+    to.setStandsAside(candidacy.stands_aside);
   });
 }
 

@@ -438,6 +438,7 @@ struct Candidacy {
   yieldsTo @2 :UInt32;  # The receiver's latest term that the sender respects, or 0.
   after @3 :UInt64;     # A lower rank or a yield counts once the sender's writes up to here have arrived.
   isJoining @4 :Bool;   # Since protocol 8. Confirmations need not wait for the sender.
+  standsAside @5 :Bool; # Since protocol 10. The sender points its callers to its neighbours.
 }
 
 struct DecideRequest {

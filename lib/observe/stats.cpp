@@ -34,7 +34,8 @@ Member to_member(gossip::MemberView&& view) {
           .since = std::chrono::system_clock::time_point{view.since.time_since_epoch()},
           .state = state,
           .lag_known = view.lag.has_value(),
-          .zone = std::move(view.zone)};
+          .zone = std::move(view.zone),
+          .stands_aside = view.stands_aside};
 }
 
 void add(Stats& stats, const crdt::StoreStats& store, crdt::WallMs now) {

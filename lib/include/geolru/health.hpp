@@ -30,6 +30,7 @@ struct Problem {
   ///   - `reserve_low`: a member or region is absent, and three quarters of `Options::reserve_bytes` are
   ///     used.
   ///   - `neighbour_unlinked`: a neighbour that listens is heard of through others, but has no working link.
+  ///   - `stands_aside`: this member has a wrong clock or is far behind, and a neighbour can take its callers.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
@@ -46,6 +47,7 @@ struct Health {
   std::vector<Problem> problems = {};  ///< Empty in health.
   /// The node is ready, and has pulled its share of the region's keys from its neighbours, or there is
   /// nothing to pull. In a rolling restart, wait for this before the next node stops. A node stays warm.
+  /// A member does not become warm while more of its seeds refuse it than it hears other members.
   bool warm = false;
   /// The node has just started, and cannot tell yet whether a key is absent: it is not ready, or its snapshot
   /// is unconfirmed. Checked fetches that miss are unreachable meanwhile. During the first

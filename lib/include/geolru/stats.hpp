@@ -45,6 +45,8 @@ struct Member {
   /// `lag` is a measurement. False until this node has caught up with the member once.
   bool lag_known = false;
   std::string zone = {};  ///< `Options::zone` of that node.
+  /// The member is this node or a linked neighbour, and callers should use another. Its clock is wrong, or it is far behind.
+  bool stands_aside = false;
 };
 
 /// How far behind another region this node may be.

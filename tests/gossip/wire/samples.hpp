@@ -250,7 +250,7 @@ inline std::vector<Message> all() {
       Acknowledgements{.awaited = hlc(79)},
       Acknowledgements{.by_peer = {{origin(2), hlc(80)}, {origin(7), hlc(79)}}},
       ReadReport{{crdt::KeyHash{1}, crdt::KeyHash{0xfedcba9876543210}}},
-      Candidacy{.is_joining = true},
+      Candidacy{.is_joining = true, .stands_aside = true},
       DecideRequest{.operation = {.key = "late"}, .deadline = SteadyMs{Ms{123'456}}},
       DecideRequest{.operation = {.key = "large", .value = "part", .expires = WallMs{Ms{654'321}}},
                     .large_bytes = 300'000,
@@ -543,7 +543,8 @@ class Text {
   }
   void add(const CatchUpNotice& m) { line("catchUpNotice", m.is_complete, m.is_settled, m.round_bytes); }
   void add(const Candidacy& m) {
-    line("candidacy", static_cast<int>(m.rank), m.term, m.yields_to, m.after.raw, m.is_joining);
+    line("candidacy", static_cast<int>(m.rank), m.term, m.yields_to, m.after.raw, m.is_joining,
+         m.stands_aside);
   }
   void add(const DecideRequest& m) {
     const crdt::Operation& o = m.operation;

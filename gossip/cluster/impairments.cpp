@@ -1,0 +1,59 @@
+#include "gossip/cluster/impairments.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace geolru::gossip {
+
+void Impairments::on_round(Now now, bool has_copy) {
+  if (has_copy) {
+    relinks_by_.reset();
+    arrears_.on_round(now);
+  }
+  misses_neighbour_ = !view_.absences.unlinked_neighbours().empty();
+  if (std::exchange(was_aside_, stands_aside(now)) == stands_aside(now)) return;
+  was_aside_
+      ? outbox_.log(now, Severity::warning, Topic::stands_aside, "begins", describe(now))
+      : outbox_.log(now, Severity::info, Topic::stands_aside, "ends", "this member no longer stands aside");
+}
+
+void Impairments::on_emptying(Now now) {
+  relinks_by_ = has_good_neighbour(now) ? suspect_at(now.steady) : now.steady;
+}
+
+bool Impairments::has_good_neighbour(Now now) const {
+  return links_.any_established([&](const Link& link) { return is_good_neighbour(now, link); });
+}
+
+Impairments::Aside Impairments::aside(Now now) const {
+  const Aside reason = relinks_by_                ? Aside::emptied
+                       : clock_watch_.is_wrong()  ? Aside::wrong_clock
+                       : arrears_.is_far_behind() ? Aside::far_behind
+                                                  : Aside::no;
+  return reason == Aside::no || now.steady < relinks_by_ || has_good_neighbour(now) ? reason : Aside::no;
+}
+
+Words Impairments::describe(Now now) const {
+  const Aside reason = aside(now);
+  return Words{"this member points its callers to its neighbours, because ",
+               reason == Aside::emptied
+                   ? Words{"it has emptied itself after a wrong clock, and is copying the data again"}
+               : reason == Aside::wrong_clock
+                   ? Words{"its clock is wrong; check the time synchronisation of this host"}
+                   : Words{"it is far behind their writes; check its CPU limit and its network"}};
+}
+
+std::vector<Address> Impairments::refusing_seeds(Now now) const {
+  std::vector<Address> seeds = dialer_.refusing_seeds(now.steady);
+  if (seeds.empty()) return seeds;
+  // A node that has copied from a warm neighbour has its region's settings, whatever another region says.
+  const auto has_copied = [](const Link& link) {
+    return link.roles.is_warm() && link.streams.in() == Link::In::live;
+  };
+  const auto is_heard_of = [&](const Member* member) { return view_.peers.is_alive(now, member->origin); };
+  const auto heard = std::ranges::count_if(view_.peers.running_members(), is_heard_of);
+  if (links_.any_established(has_copied) || std::cmp_less_equal(seeds.size(), heard)) seeds.clear();
+  return seeds;
+}
+
+}  // namespace geolru::gossip
