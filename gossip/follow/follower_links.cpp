@@ -199,15 +199,21 @@ void FollowerLinks::send_notices(Now now) {
   }
 }
 
+/// A member that stands aside lists itself as not serving, but dismisses nobody. So its followers leave if they can.
 void FollowerLinks::list_members(Now now) {
   std::vector<Member> members;
   for (const Member* const member : cluster_.peers.running_members()) {
     members.push_back(*member);
-    members.back().serves = member->serves && cluster_.peers.is_alive(now, member->origin);
+    const Link* const link = links_.with(member->origin);
+    members.back().serves =
+        member->serves &&
+        (member->region == options_.region
+             ? is_heard(now, link) && !link->progress.is_quarantined() && !link->roles.stands_aside()
+             : cluster_.peers.is_alive(now, member->origin));
   }
   members.resize(std::min(members.size(), limits::members_max - 1));
   if (const Member* const own = cluster_.membership.find(store_.self()))
-    members.emplace_back(*own).serves = serves(now);
+    members.emplace_back(*own).serves = serves(now) && !cluster_.impairments.stands_aside(now);
   if (members != members_.members) ++members_revision_;
   members_.members = std::move(members);
 }

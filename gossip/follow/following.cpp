@@ -27,7 +27,7 @@ void Following::receive(Now now, LinkId from, const Received& message) {
     if (const auto* goodbye = std::get_if<Goodbye>(&message))
       lose_member(now, goodbye->reason, goodbye->leaving);
     if (const auto* members = std::get_if<Members>(&message)) {
-      search_.learn(*members);
+      search_.learn(*members, member_->hello->origin);
       copies_.on_members(now, *members);
     }
   }

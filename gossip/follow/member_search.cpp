@@ -18,16 +18,32 @@ constexpr std::size_t named_failures_max = 8;
 
 }  // namespace
 
-void MemberSearch::learn(const Members& members) {
-  std::vector<std::tuple<bool, std::uint64_t, std::string>> ranked;
+bool MemberSearch::lists_serving_neighbour(const Members& members, Origin sender) const {
+  return std::ranges::any_of(members.members, [&](const Member& member) {
+    return member.serves && member.region == options_.region && member.origin != sender;
+  });
+}
+
+void MemberSearch::learn(const Members& members, Origin sender) {
+  const auto is_candidate = [&](const Member& member) {
+    return member.region == options_.region && !member.address.empty();
+  };
+  const auto is_neighbour = [&](const Member& member) {
+    return member.origin != sender && is_candidate(member);
+  };
+  const bool may_be_cut_off = present_ && !lists_serving_neighbour(members, sender) &&
+                              std::ranges::count_if(members.members, is_neighbour) >= 2;
+  const auto own = std::ranges::find(members.members, sender, &Member::origin);
+  doubts_member_ = may_be_cut_off || (present_ && own != members.members.end() && !own->serves);
+  std::vector<std::tuple<bool, bool, std::uint64_t, std::string>> ranked;
   for (const Member& member : members.members) {
-    if (!member.serves || member.region != options_.region || member.address.empty()) continue;
+    if (!is_candidate(member) || !(member.serves || (may_be_cut_off))) continue;
     const std::uint64_t draw = crdt::hash_content(member.address) ^ static_cast<std::uint64_t>(store_.self());
-    ranked.emplace_back(!options_.is_own_zone(member.zone), crdt::mix(draw), member.address);
+    ranked.emplace_back(member.serves, !options_.is_own_zone(member.zone), crdt::mix(draw), member.address);
   }
   std::ranges::sort(ranked);
   members_.clear();
-  for (auto& [is_in_other_zone, draw, address] : ranked) members_.push_back(std::move(address));
+  for (auto& [is_listed, is_in_other_zone, draw, address] : ranked) members_.push_back(std::move(address));
   has_known_member_ = has_known_member_ || !members_.empty();
 }
 
@@ -35,7 +51,8 @@ void MemberSearch::learn(const Members& members) {
 /// only the addresses that rank above that member.
 std::vector<std::string> MemberSearch::targets() const {
   std::vector<std::string> all = members_;
-  if (!options_.preferred_member.empty()) all.insert(all.begin(), options_.preferred_member);
+  if (!options_.preferred_member.empty() && !(present_ && doubts_member_))
+    all.insert(all.begin(), options_.preferred_member);
   if (!present_) all.insert(all.end(), options_.seeds.begin(), options_.seeds.end());
   const auto is_present = [&](const std::string& each) {
     return present_ && (each == present_->target || each == present_->hello->address);
@@ -118,15 +135,22 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
   if (members == nullptr || !contact_->hello) return std::nullopt;
   const Hello& hello = *contact_->hello;
   const auto own = std::ranges::find(members->members, hello.origin, &Member::origin);
-  if (!present_) learn(*members);
+  if (!present_) learn(*members, hello.origin);
+  const bool has_company = lists_serving_neighbour(*members, hello.origin);
+  // A member that stands aside still takes a follower that has reached no other.
+  const bool is_last_resort = !present_ && rounds_failed_ >= 2 && hello.serves && has_company;
   // Once the region has had a serving member, other nodes that cannot take this follower are no sign of a
   // wrong configuration. They are only tried because that member is down.
   if (hello.region != options_.region) {
     fail(now, Words{"region differs: ", Quoted{hello.region}, " there, ", Quoted{options_.region}, " here"},
          !has_known_member_);
-  } else if (own == members->members.end() || !own->serves) {
-    fail(now, hello.serves ? Words{"it is joining or leaving"} : Words{"it lacks the option serve_followers"},
+  } else if (own == members->members.end() || !(own->serves || is_last_resort)) {
+    fail(now,
+         hello.serves ? Words{"it is joining or leaving, or stands aside"}
+                      : Words{"it lacks the option serve_followers"},
          !hello.serves && !has_known_member_);
+  } else if (present_ && !has_company) {
+    hang_up();
   } else {
     const std::optional<Contact> earlier = std::exchange(present_, contact_);
     if (!earlier && !targets().empty()) {

@@ -5,6 +5,10 @@
 // those of the rest of the region, and then the seeds. Members are ordered by rendezvous hashing. Every node
 // that answers sends its list of members. While the follower has a member, occasional rounds try only the
 // addresses that rank higher, so that the follower returns to its best member after a failover.
+//
+// A member lists a neighbour as serving only while it hears that neighbour directly. A member that lists none of at
+// least two neighbours may be the one that is cut off, so its followers try those first. They move only to a member
+// that lists a serving neighbour, so followers that are cut off together with their member stay.
 #pragma once
 
 #include <deque>
@@ -37,7 +41,8 @@ class MemberSearch : Component {
   void fail(Now now, const Words& reason, bool is_refusal = false);
   [[nodiscard]] bool has(LinkId link) const { return contact_ && contact_->link == link; }
 
-  void learn(const Members& members);
+  /// Called with the list that the node `sender` has sent.
+  void learn(const Members& members, Origin sender);
   /// Called when the member's link has ended. If the follower was attached, the next round skips that member.
   void on_member_lost(const Contact& lost, bool was_attached);
   [[nodiscard]] bool has_failed() const { return rounds_failed_ != 0; }
@@ -45,6 +50,7 @@ class MemberSearch : Component {
 
  private:
   [[nodiscard]] std::vector<std::string> targets() const;
+  [[nodiscard]] bool lists_serving_neighbour(const Members& members, Origin sender) const;
   [[nodiscard]] Words describe_failures() const;
   void dial_next(Now now);
   void hang_up();
@@ -58,6 +64,8 @@ class MemberSearch : Component {
   std::deque<std::pair<std::string, Words>>
       failures_;  // The latest targets that failed, each with its reason.
   bool was_refused_ = false;
+  bool doubts_member_ =
+      false;  // The present member stands aside or may be cut off, so any other is preferred.
   bool has_known_member_ = false;       // True once `members_` has held an address.
   std::optional<SteadyMs> started_at_;  // Reset once the log has said how to start a member.
 };
