@@ -9,7 +9,7 @@ namespace geolru::server {
 namespace {
 
 /// A client first needs the time to lose its subscription on the departed server, and to subscribe here.
-constexpr Ms publication_delay{1'000};
+constexpr Ms publication_delay{1'000}, repetition_delay{3'000};
 /// A longer gap between two ticks is a stall. The requests that it held up are read within `backlog_time`.
 constexpr Ms tick_gap_max{750}, backlog_time{500};
 
@@ -26,32 +26,46 @@ HostPort announced_address(const Settings& settings, const Transport& client) {
   return settings.sentinel_announce ? *settings.sentinel_announce : parse_host_port(client.info().local);
 }
 
-std::set<std::string> live_neighbours(const Node& node) {
+std::set<std::string> live_neighbours(const Node& node, bool must_serve) {
   const std::vector<Member> members = node.cache.members();
   const auto self = std::ranges::find(members, true, &Member::self);
   std::set<std::string> origins;
   for (const Member& member : members) {
     if (self != members.end() && !member.self && member.region == self->region &&
-        member.state == MemberState::alive)
+        member.state == MemberState::alive && (!must_serve || (member.linked && !member.stands_aside)))
       origins.insert(member.origin);
   }
   return origins;
 }
 
-bool Failover::has_just_stalled() const {
-  if (!ticked_at_) return false;
-  const Clock::time_point now = Clock::now();
-  return now - *ticked_at_ > tick_gap_max || now - resumed_at_ < backlog_time;
+std::uint64_t Failover::outages() {
+  if (!ticked_at_) return outages_;
+  if (const Clock::time_point now = Clock::now(); now - *ticked_at_ > tick_gap_max) {
+    ticked_at_ = resumed_at_ = now;
+    ++outages_;
+  }
+  return outages_;
+}
+
+std::uint64_t Failover::outages_before_connection() {
+  const std::uint64_t all = outages();
+  return all != 0 && Clock::now() - resumed_at_ < backlog_time ? all - 1 : all;
 }
 
 void Failover::on_tick(Node& node) {
   if (node.settings.sentinel_name.empty()) return;
-  const Clock::time_point now = Clock::now();
-  if (now - std::exchange(ticked_at_, now).value_or(now) > tick_gap_max) resumed_at_ = now;
+  static_cast<void>(outages());
+  ticked_at_ = Clock::now();
   if (node.is_stopping) return;
-  const std::set<std::string> before = std::exchange(neighbours_, live_neighbours(node));
-  if (!std::ranges::includes(neighbours_, before)) publish_at_.insert(node.now + publication_delay);
-  if (std::erase_if(publish_at_, [&](Ms due) { return due <= node.now; }) == 0) return;
+  const std::set<std::string> before = std::exchange(neighbours_, live_neighbours(node, true));
+  if (!std::ranges::includes(neighbours_, before)) {
+    publish_at_.insert(node.now + publication_delay);
+    repeat_at_.insert(node.now + repetition_delay);
+    if (neighbours_.empty()) ++outages_;
+  }
+  const auto is_due = [&](Ms due) { return due <= node.now; };
+  const bool repeats = std::erase_if(repeat_at_, is_due) != 0 && !neighbours_.empty();
+  if ((std::erase_if(publish_at_, is_due) == 0 && !repeats) || !node.names_itself) return;
   for (const auto& [id, session] : node.sessions) {
     if (!session->client.is_subscribed() || !has_address(node.settings, session->transport())) continue;
     const HostPort own = announced_address(node.settings, session->transport());

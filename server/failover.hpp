@@ -16,24 +16,30 @@ struct Node;
 /// Returns the address at which a client reaches this server. Throws CommandError if that has no port.
 [[nodiscard]] HostPort announced_address(const Settings& settings, const Transport& client);
 
-/// Returns the origins of the other members of the region that are neither suspect nor gone.
-[[nodiscard]] std::set<std::string> live_neighbours(const Node& node);
+/// Returns the origins of the other members of the region that are neither suspect nor gone. With `must_serve`, leaves
+/// out those that are unlinked or stand aside.
+[[nodiscard]] std::set<std::string> live_neighbours(const Node& node, bool must_serve = false);
 
-/// Some clients, such as Jedis, change their server only after a message on `+switch-master`.
+/// Some clients, such as Jedis, change their server only after a message on `+switch-master`. A server that is cut off
+/// publishes too, for the clients on its side. The servers that still have a neighbour then have the last word.
 class Failover {
  public:
   /// Called a few times a second.
   void on_tick(Node& node);
-  /// Returns true if the event loop has just resumed from a stall in which Sentinel's clients may have moved.
-  [[nodiscard]] bool has_just_stalled() const;
+  /// Counts the outages in which Sentinel's clients may have moved to another server: the stalls of the event loop,
+  /// and the losses of the last neighbour.
+  [[nodiscard]] std::uint64_t outages();
+  /// Returns the outages that lay before a connection that is accepted now, which may have waited through a stall.
+  [[nodiscard]] std::uint64_t outages_before_connection();
 
  private:
   using Clock = std::chrono::steady_clock;
 
   std::optional<Clock::time_point> ticked_at_;  // Unset without `sentinel_name`.
   Clock::time_point resumed_at_{};
+  std::uint64_t outages_ = 0;
   std::set<std::string> neighbours_;
-  std::set<std::chrono::milliseconds> publish_at_;  // By the event loop's clock.
+  std::set<std::chrono::milliseconds> publish_at_, repeat_at_;  // By the event loop's clock.
 };
 
 }  // namespace geolru::server

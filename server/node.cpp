@@ -1,5 +1,7 @@
 #include "server/node.hpp"
 
+#include <algorithm>
+
 #include "server/session/session.hpp"
 
 namespace geolru::server {
@@ -21,12 +23,23 @@ Node::Node(Settings given)
                  if (Session* session = find_session(id)) session->invalidate(key);
                }},
       keyspace{cache, tracking, settings} {
-  metrics.loading.set(cache.health().joining);
+  check_health();
 }
 
-void Node::check_loading() {
-  if (!is_loading() || cache.health().joining) return;
-  metrics.loading.set(0);
+bool has_problem(const Health& health, std::string_view code) {
+  return std::ranges::count(health.problems, code, &Problem::code) != 0;
+}
+
+void Node::check_health() {
+  const Health health = cache.health();
+  const bool held = holds_commands();
+  metrics.loading.set(health.joining);
+  is_starting = std::chrono::steady_clock::now() - constructed_at < settings.cache.connect_timeout;
+  withholds = has_problem(health, "snapshot_unconfirmed");
+  stands_aside = has_problem(health, "stands_aside");
+  const bool is_copying = health.joining || (!health.ready && has_problem(health, "catching_up"));
+  names_itself = !is_copying && !stands_aside && (health.warm || !has_problem(health, "refused"));
+  if (!held || holds_commands()) return;
   for (const auto& [id, session] : sessions) session->resume();
 }
 

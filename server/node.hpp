@@ -43,7 +43,7 @@ class Metric {
 
 struct Metrics {
   Metric clients;
-  Metric loading;  ///< 1 while commands on keys are held, because the node is joining its cluster.
+  Metric loading;  ///< 1 while commands on keys are held or refused, because the node is joining its cluster.
   Metric connections;
   Metric connections_rejected;
   Metric clients_over_limit;
@@ -72,6 +72,8 @@ struct Workspace {
   std::vector<std::size_t> request_ends;
 };
 
+[[nodiscard]] bool has_problem(const Health& health, std::string_view code);
+
 /// The order of the members matters: threads of the cache, the watch and the jobs use the members above them.
 struct Node {
   /// Starts the cache, and throws like its constructor.
@@ -87,8 +89,10 @@ struct Node {
     command_stats.count_error(command, text, is_rejected);
   }
   [[nodiscard]] bool is_loading() const { return metrics.loading.get() != 0; }
-  /// Ends the loading once the cache has joined, and wakes the sessions that were held.
-  void check_loading();
+  /// Returns true while commands on keys wait for the end of the loading, instead of being refused.
+  [[nodiscard]] bool holds_commands() const { return is_loading() && is_starting; }
+  /// Reads the cache's health. Wakes the sessions that were held, if they must not wait any longer.
+  void check_health();
 
   Settings settings;
   const std::thread::id loop_thread = std::this_thread::get_id();
@@ -97,6 +101,12 @@ struct Node {
   const bool* starting_call = nullptr;  ///< Lets Waits recognise a callback that runs within its call.
   std::size_t fetched_value_bytes = std::size_t{32} << 10;  ///< The largest value of recent fetches.
   bool is_stopping = false;
+  // As of the last check_health().
+  bool is_starting = true;  ///< The first `connect_timeout` has not passed.
+  bool withholds = false;   ///< The values of a snapshot are not confirmed yet.
+  bool stands_aside = false;
+  bool names_itself = false;  ///< Sentinel's clients may use this server.
+  const std::chrono::steady_clock::time_point constructed_at = std::chrono::steady_clock::now();
   Metrics metrics;
   CommandStats command_stats;
   HashRewrites hash_rewrites;

@@ -14,10 +14,10 @@ void require_group(const Call& call) {
   if (!names_this_group(call)) throw CommandError{"ERR No such master with that name"};
 }
 
-/// Closes the connection while the server cannot serve keys, so that the client asks the next server.
+/// Closes the connection while the server cannot or should not serve keys, so that the client asks the next server.
 template <void (*Handler)(Call&)>
 void while_serving(Call& call) {
-  call.node.is_loading() || call.node.is_stopping ? call.session.end() : Handler(call);
+  call.node.names_itself && !call.node.is_stopping ? Handler(call) : call.session.end();
 }
 
 void master_address(Call& call) {

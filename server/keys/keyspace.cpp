@@ -20,11 +20,22 @@ EntryChange::Kind kind_of(Draft::Change change) {
   return kinds.at(static_cast<std::size_t>(change));
 }
 
+/// Returns the size of the longest prefix in `items` that the key has, or -1.
+std::ptrdiff_t longest_match(const std::vector<std::string>& items, std::string_view key) {
+  std::ptrdiff_t longest = -1;
+  for (std::string_view prefix : items) {
+    if (prefix.ends_with('*')) prefix.remove_suffix(1);
+    if (key.starts_with(prefix)) longest = std::max(longest, std::ssize(prefix));
+  }
+  return longest;
+}
+
 }  // namespace
 
 Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Settings& settings)
     : cache_{cache},
       tracking_{tracking},
+      options_{settings.cache},
       rules_{.max_ttl = settings.cache.max_ttl,
              .standard_ttl = settings.cache.ttl.value_or(settings.cache.max_ttl),
              .other_max_ttl = settings.cache.other_max_ttl},
@@ -38,6 +49,15 @@ Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Settings& settings)
 void Keyspace::check_keys(const DraftsByKey& drafts) {
   for (const auto& [key, draft] : drafts)
     if (draft.change() != Draft::Change::none) check_size("key", key.size(), key_bytes_max);
+}
+
+void Keyspace::require_sessions(std::span<const std::string_view> keys) const {
+  for (const std::string_view key : keys) {
+    if (longest_match(options_.session_keys, key) > longest_match(options_.database_keys, key) &&
+        cache_.presence(key) == KeyPresence::withheld)
+      throw CommandError{
+          "TRYAGAIN the session is from a snapshot that is not confirmed yet; start the missing servers"};
+  }
 }
 
 void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) {

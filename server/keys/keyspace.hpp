@@ -30,6 +30,8 @@ class Keyspace {
 
   /// Throws CommandError if a changed key is too long. Called before any of the changes is written.
   static void check_keys(const DraftsByKey& drafts);
+  /// Throws TRYAGAIN if one of the keys is a withheld session, because a miss would log its user out.
+  void require_sessions(std::span<const std::string_view> keys) const;
   /// Writes a draft without asking a decider. The change must not depend on the key's previous entry.
   void commit(Client& writer, std::string_view key, const Draft& draft);
 
@@ -57,6 +59,7 @@ class Keyspace {
 
   Cache& cache_;
   Tracking& tracking_;
+  const Options& options_;
   ExpiryRules rules_;
   AtomicOptions atomic_options_;
   bool confirms_writes_;

@@ -63,6 +63,7 @@ void Connection::accept(uv_stream_t& listener, const TlsContext* tls) {
   guarded([&] {
     if (uv_accept(&listener, &socket_.stream) != 0) return close();
     peer_ = peer_address(descriptor());
+    outages_ = server_.failover().outages_before_connection();
     if (socket_.handle.type == UV_TCP) {
       uv_tcp_nodelay(&socket_.tcp, 1);
       uv_tcp_keepalive(&socket_.tcp, 1, keep_alive_seconds);
@@ -138,6 +139,7 @@ void Connection::on_read(ssize_t size, const char* bytes) {
   if (size == 0) return;
   if (size < 0) {
     has_peer_finished_ = true;
+    end_doubt();
     set_reading(false);
     if (size != UV_EOF) return abandon();
     if (session_) session_->on_input_ended();
@@ -145,26 +147,55 @@ void Connection::on_read(ssize_t size, const char* bytes) {
   }
   server_.node().metrics.bytes_received.add(static_cast<std::size_t>(size));
   if (!session_ || !takes_requests_) return;
-  if (server_.failover().has_just_stalled() && input_.empty() && !session_->is_unfinished() &&
-      has_peer_hung_up(descriptor())) {
-    warn("it has given up during a stall of this server; of its waiting writes, only the erases run");
-    session_->client.has_given_up = true;
-  }
   const std::string_view received{bytes, static_cast<std::size_t>(size)};
-  if (!tls_) return serve(received);
+  if (!tls_) {
+    doubt_after_outage();
+    return serve(received);
+  }
   Buffer& plaintext = server_.plaintext();
   plaintext.truncate(0);
   const bool goes_on = tls_->decrypt(received, plaintext);
   if (tls_->is_established()) deadline_.reset();
   flush();
+  if (!plaintext.empty()) doubt_after_outage();
   serve(plaintext.view());
   if (goes_on) return;
+  has_peer_finished_ = has_peer_finished_ || is_doubted_;
   if (session_) session_->on_input_ended();
   finish();
 }
 
+/// After an outage, TCP delivers the requests of clients that have long since repeated them on another server.
+void Connection::doubt_after_outage() {
+  const std::uint64_t outages = server_.failover().outages();
+  if (outages == outages_ || is_doubted_ || session_->is_unfinished() || session_->is_waiting()) return;
+  outages_ = outages;
+  is_doubted_ = true;
+  server_.end_doubt_later(id_);
+}
+
+void Connection::end_doubt() {
+  if (!std::exchange(is_doubted_, false) || !session_ ||
+      !(has_peer_finished_ || has_peer_hung_up(descriptor())))
+    return;
+  warn("it has given up during an outage of this server; of its waiting writes, only the erases run");
+  session_->client.has_given_up = true;
+}
+
+void Connection::on_doubt_ended() {
+  guarded([&] {
+    end_doubt();
+    serve({});
+  });
+}
+
 void Connection::serve(std::string_view fresh) {
   if (!session_) return;
+  if (is_doubted_) {
+    input_.append(fresh);
+    return set_reading(input_.size() < (session_->client.is_authenticated ? input_bytes_while_waiting
+                                                                          : unauthenticated_bytes_max));
+  }
   const bool is_idle = serve_requests(fresh);
   if (uv_is_closing(&socket_.handle) != 0) return;
   Node& node = server_.node();
@@ -258,6 +289,7 @@ void Connection::finish() {
   guarded([&] {
     takes_requests_ = false;
     restart_deadline();
+    end_doubt();
     serve({});
   });
 }

@@ -49,6 +49,9 @@ class Connection final : private Transport {
   /// Called a few milliseconds after the session has asked for it.
   void on_lingered();
 
+  /// Called when the first input after an outage has been held back for long enough.
+  void on_doubt_ended();
+
   /// Called a few times a second, to enforce the timeouts.
   void on_tick();
 
@@ -77,6 +80,8 @@ class Connection final : private Transport {
   void wake_soon() override;
 
   void on_read(ssize_t size, const char* bytes);
+  void doubt_after_outage();
+  void end_doubt();
   void on_written(int status);
   template <typename Step>
   void guarded(Step step);
@@ -123,6 +128,8 @@ class Connection final : private Transport {
   bool is_closed_ = false;
   bool runs_input_ = false;  // The client has gone, and `input_` is still to be served.
   bool is_postponed_ = false;
+  bool is_doubted_ = false;     // `input_` waits, because the client may have given it up during an outage.
+  std::uint64_t outages_ = 0;   // Failover::outages() when the client was last known to be there.
   std::optional<Ms> deadline_;  // Of the TLS handshake, or of the next progress while the connection ends.
   std::optional<Ms> unauthenticated_since_;
   std::size_t queued_at_last_tick_ = 0;

@@ -28,7 +28,8 @@ struct MetricInfo {
 
 constexpr auto server_metrics = std::to_array<MetricInfo>({
     {"clients", &Metrics::clients, "Connected clients."},
-    {"loading", &Metrics::loading, "1 while commands on keys wait for the node to join its cluster."},
+    {"loading", &Metrics::loading,
+     "1 while commands on keys wait or get LOADING, because the node is joining."},
     {"connections_total", &Metrics::connections, "Connections accepted."},
     {"connections_rejected_total", &Metrics::connections_rejected, "Connections turned away at max_clients."},
     {"clients_over_limit_total", &Metrics::clients_over_limit,
@@ -93,6 +94,9 @@ Probes::Answer Probes::readiness() const {
   const Health health = node_.cache.health();
   Answer answer =
       health.warm ? Answer{MHD_HTTP_OK, "ready\n"} : Answer{MHD_HTTP_SERVICE_UNAVAILABLE, "joining\n"};
+  if (health.ready && !health.warm && has_problem(health, "refused")) answer.body = "refused\n";
+  if (health.warm && has_problem(health, "stands_aside"))
+    answer = {MHD_HTTP_SERVICE_UNAVAILABLE, "standing aside\n"};
   for (const Problem& problem : health.problems) answer.body += problem.code + ": " + problem.text + "\n";
   return answer;
 }

@@ -16,6 +16,8 @@ constexpr std::size_t read_buffer_bytes = std::size_t{64} << 10;
 constexpr std::uint64_t tick_ms = 250;
 constexpr std::uint64_t loading_tick_ms = 5;
 constexpr std::uint64_t linger_ms = 4;
+/// If a client has given up, its hang-up follows its last request within this time.
+constexpr std::uint64_t doubt_ms = 100;
 constexpr Ms stop_timeout{2'000};
 
 /// Connections beyond `max_clients` that may wait for their client to read an error and close.
@@ -70,10 +72,11 @@ Server::Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsCo
   uv_timer_start(
       &ticker_, [](uv_timer_t* timer) { server_of(timer).on_tick(); }, 0, tick_ms);
   const auto on_loading_tick = [](uv_timer_t* timer) {
-    server_of(timer).node_.check_loading();
-    if (!server_of(timer).node_.is_loading()) uv_timer_stop(timer);
+    server_of(timer).node_.check_health();
+    if (!server_of(timer).node_.holds_commands()) uv_timer_stop(timer);
   };
   uv_timer_init(&loop_, &linger_timer_);
+  uv_timer_init(&loop_, &doubt_timer_);
   uv_timer_init(&loop_, &loading_ticker_);
   uv_timer_start(&loading_ticker_, on_loading_tick, 0, loading_tick_ms);
   constexpr std::array numbers{SIGTERM, SIGINT, SIGHUP};
@@ -183,6 +186,21 @@ void Server::wake_soon(ClientId id) {
   if (lingering_.size() == 1) uv_timer_start(&linger_timer_, on_time, linger_ms, 0);
 }
 
+void Server::end_doubt_later(ClientId id) {
+  doubted_.emplace_back(uv_now(&loop_) + doubt_ms, id);
+  if (doubted_.size() == 1) end_doubts();
+}
+
+void Server::end_doubts() {
+  for (; !doubted_.empty() && doubted_.front().first <= uv_now(&loop_); doubted_.pop_front()) {
+    if (const auto found = connections_.find(doubted_.front().second); found != connections_.end())
+      found->second.on_doubt_ended();
+  }
+  if (doubted_.empty()) return;
+  const auto on_time = [](uv_timer_t* timer) { server_of(timer).end_doubts(); };
+  uv_timer_start(&doubt_timer_, on_time, doubted_.front().first - uv_now(&loop_), 0);
+}
+
 void Server::serve_woken() {
   // A connection that is served may wake others.
   while (!woken_.empty()) {
@@ -202,6 +220,12 @@ void Server::on_tick() {
   replies_ = {};
   node_.workspace = {};
 
+  const bool has_sentinel = !node_.settings.sentinel_name.empty(), stood_aside = node_.stands_aside;
+  if (has_sentinel || node_.is_loading() || node_.withholds) node_.check_health();
+  // Sentinel's clients ask for their master again only after they have lost a connection.
+  if (has_sentinel && node_.stands_aside && !stood_aside) {
+    for (auto& [id, connection] : connections_) connection.finish();
+  }
   failover_.on_tick(node_);
   warnings_.on_tick(node_.now);
   node_.flush_log.on_tick(node_.now);

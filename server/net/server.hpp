@@ -4,6 +4,7 @@
 #include <uv.h>
 
 #include <array>
+#include <deque>
 #include <list>
 #include <optional>
 #include <set>
@@ -54,7 +55,7 @@ class Server {
   [[nodiscard]] uv_loop_t& loop() { return loop_; }
   [[nodiscard]] Node& node() { return node_; }
   [[nodiscard]] bool is_stopping() const { return stop_deadline_.has_value(); }
-  [[nodiscard]] const Failover& failover() const { return failover_; }
+  [[nodiscard]] Failover& failover() { return failover_; }
   void update_clock() { node_.now = Ms{uv_now(&loop_)}; }
 
   // The buffers that connections share. Each is theirs until they return to the loop.
@@ -65,6 +66,8 @@ class Server {
   void wake(ClientId id) { woken_.push_back(id); }
   /// Calls `Connection::on_lingered` within a few milliseconds.
   void wake_soon(ClientId id);
+  /// Calls `Connection::on_doubt_ended` once a client that has given up would have hung up.
+  void end_doubt_later(ClientId id);
   void on_closed(ClientId id);
 
   /// Drops the clients with the largest buffers while all together exceed `max_total_buffer_bytes`.
@@ -91,6 +94,7 @@ class Server {
   void on_signal(int number);
   void on_tick();
   void serve_woken();
+  void end_doubts();
   void reload_certificates();
   void stop();
 
@@ -105,12 +109,14 @@ class Server {
   uv_timer_t ticker_{};
   uv_timer_t loading_ticker_{};
   uv_timer_t linger_timer_{};
+  uv_timer_t doubt_timer_{};
   std::array<uv_signal_t, 3> signals_{};
   std::list<Listener> listeners_;
 
   std::unordered_map<ClientId, Connection> connections_;
   std::vector<ClientId> woken_, lingering_;
   std::set<ClientId> postponed_;
+  std::deque<std::pair<std::uint64_t, ClientId>> doubted_;  // With the loop's time at which each doubt ends.
   ClientId last_id_ = 0;
   std::optional<Ms> stop_deadline_;
   Failover failover_;

@@ -16,7 +16,8 @@ constexpr unsigned conflicts_max = 100;
 void check_outcome(Decided::Outcome outcome) {
   if (outcome == Decided::Outcome::unreachable)
     throw CommandError{
-        "TRYAGAIN the node that decides on this key is unreachable, or the key's value has not arrived; "
+        "TRYAGAIN the node that decides on this key is unreachable, or the key's value has not arrived or is "
+        "from an unconfirmed snapshot; "
         "nothing was changed"};
   if (outcome == Decided::Outcome::unknown)
     throw CommandError{

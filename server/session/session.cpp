@@ -31,8 +31,16 @@ std::string why_refused(const Command* command, Arguments arguments, const Clien
   // The client may have repeated or replaced this write on another server. A late erase serves no wrong value.
   if (client.has_given_up && (command->has(Command::writes) || command->has(Command::runs_script)) &&
       command->keys.first != 0 && !is_erase(*command))
-    return "TRYAGAIN the client hung up while this server was stalled, so the write was not executed";
+    return "TRYAGAIN the client hung up while this server was stalled or cut off, so the write was not "
+           "executed";
   return {};
+}
+
+bool uses_keys(const Command& command) { return command.has(Command::reads) || command.has(Command::writes); }
+
+/// Invalidations run even while the node is loading, because a client that cannot reach another server would lose them.
+bool invalidates(const Command& command) {
+  return is_erase(command) || command.name == "geolru.erasetag" || command.name.starts_with("flush");
 }
 
 /// Returns the key whose decider must agree to the command's drafts, if there is one.
@@ -168,7 +176,7 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
       client.is_authenticated && !client.has_given_up && !transaction && !node_.is_loading();
   if (may_batch && !client.overrides_caching && !client.is_subscribed() &&
       (!node_.locks.has_owners() || fetches_.is_mid_read())) {
-    if (is_plain_get(request) && can_read_strings()) return serve_reads(input, out);
+    if (is_plain_get(request) && can_read_strings() && !node_.withholds) return serve_reads(input, out);
     if (const std::size_t size = serve_writes(input, out); size != 0) return size;
   }
   if (may_batch && !client.only_listens()) {
@@ -211,6 +219,13 @@ bool Session::dispatch(const Request& request, Buffer& out) {
   client.last_command = command != nullptr ? command->name : "NULL";
   if (const std::string refusal = why_refused(command, arguments, client); !refusal.empty()) {
     reject(command, refusal, reply);
+  } else if (node_.holds_commands() && uses_keys(*command)) {
+    is_held_ = true;
+    return false;
+  } else if (node_.is_loading() && uses_keys(*command) && !invalidates(*command)) {
+    reject(command,
+           "LOADING this server is still copying the data of its cluster; try again, or use another server",
+           reply);
   } else if (transaction && !command->has(Command::never_queued)) {
     Reply{transaction->requests, client.protocol}.bulks(arguments);
     ++transaction->count;
@@ -237,11 +252,11 @@ bool Session::may_release_lock(const Command& command, const Request& request) c
 }
 
 bool Session::run(const Command& command, const Request& request, Buffer& out) {
-  is_held_ = node_.is_loading() && (command.has(Command::reads) || command.has(Command::writes));
-  if (is_held_ || (may_release_lock(command, request) && !replies_.confirm_all(out))) return false;
+  if (may_release_lock(command, request) && !replies_.confirm_all(out)) return false;
   const std::size_t size_before = out.size();
   try {
     collect_keys(command, request.arguments);
+    if (node_.withholds && command.has(Command::reads)) node_.keyspace.require_sessions(node_.workspace.keys);
     if (!run_when_gathered(command, request, out)) return false;
   } catch (const std::exception& problem) {
     if (waits_.is_waiting()) throw;  // The late answer would go to the next request, so the connection ends.
