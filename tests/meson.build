@@ -261,6 +261,7 @@ sim_tests = files(
   'demo/slow_link_test.cpp',
   'demo/swarm_test.cpp',
   'demo/trace_test.cpp',
+  'demo/unfit_check_test.cpp',
   'support/scenario_runner.cpp',
 )
 

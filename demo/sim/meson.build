@@ -51,6 +51,7 @@ sim_sources = files(
   'swarm.cpp',
   'trace.cpp',
   'transcript.cpp',
+  'unfit_check.cpp',
   'use_check.cpp',
   'wall_checker.cpp',
   'whole_regions.cpp',

@@ -47,6 +47,7 @@ Network::Network(EventQueue& events, Hosts& hosts, NetworkOptions options, std::
 void Network::add_node(std::size_t region) {
   region_.push_back(region);
   read_rate_.push_back(0);
+  intake_.push_back(0);
   links_.emplace_back();
 }
 
@@ -170,7 +171,7 @@ void Network::pump(ConnectionId id, unsigned side) {
     if (bytes > pipe.carried) break;
     pipe.carried -= bytes;
     item.begins = std::max(pipe.last_due, events_.now() + delay(from, to));
-    item.due = item.begins + time_for(bytes, options_.bytes_per_s);
+    item.due = item.begins + time_for(bytes, intake_[to] != 0 ? intake_[to] : options_.bytes_per_s);
     pipe.last_due = item.due;
   }
   if (!pipe.arrival && pipe.departed > 0) schedule_arrival(id, side, pipe.items.front().due);

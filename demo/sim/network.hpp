@@ -82,6 +82,8 @@ class Network {
   void host_gone(NodeId node, bool peers_learn);
   /// Bytes a node reads per second and connection; 0: as they come.
   void set_read_rate(NodeId node, std::size_t bytes_per_s);
+  /// Limits the bandwidth of each connection towards the node, in place of NetworkOptions::bytes_per_s; 0: no limit of its own.
+  void set_intake(NodeId node, std::size_t bytes_per_s) { intake_[node] = bytes_per_s; }
   /// Changes the bandwidth of a line. Requires NetworkOptions::line_bytes_per_s.
   void set_line_rate(std::size_t from_region, std::size_t to_region, std::size_t bytes_per_s) {
     lines_[{from_region, to_region}].bytes_per_s = bytes_per_s;
@@ -165,7 +167,7 @@ class Network {
   Hosts& hosts_;
   NetworkOptions options_;
   Random random_;
-  std::vector<std::size_t> region_, read_rate_;
+  std::vector<std::size_t> region_, read_rate_, intake_;
   std::set<std::pair<NodeId, NodeId>> cut_;
   std::map<std::pair<NodeId, NodeId>, Us> lag_;
   std::map<std::pair<std::size_t, std::size_t>, Line> lines_;  // By the regions of sender and receiver.

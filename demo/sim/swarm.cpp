@@ -24,6 +24,7 @@
 #include "demo/sim/room_check.hpp"
 #include "demo/sim/rules_check.hpp"
 #include "demo/sim/slow_link_check.hpp"
+#include "demo/sim/unfit_check.hpp"
 #include "demo/sim/use_check.hpp"
 
 namespace geolru::sim {
@@ -281,7 +282,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   Cluster cluster{faults, options.transcript};
   if (options.recorder) options.recorder->watch(cluster.world());
   bool keeps_flapping = false;
-  CheckOutcome calls, room, database, use, zone, long_cut, rules, slow_link;
+  CheckOutcome calls, room, database, use, zone, long_cut, rules, slow_link, unfit;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
@@ -306,13 +307,15 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     if (faults.seed % 8 == 6) long_cut = check_long_cut(faults.seed, options.transcript);
     if (faults.seed % 2 == 1) rules = check_rules(faults.seed, options.transcript);
     if (faults.seed % 4 == 0) slow_link = check_slow_link(SlowLink::draw(faults.seed), options.transcript);
+    if (faults.seed % 2 == 1)
+      unfit = check_unfit(static_cast<Unfit>(faults.seed % unfit_faults), faults.seed, options.transcript);
     outcome.ok = true;
   } catch (const Violation& violation) {
     outcome.problem = violation.what();
   }
   outcome.transcript ^= cluster.transcript_hash() ^ calls.transcript ^ room.transcript ^ database.transcript ^
                         use.transcript ^ zone.transcript ^ long_cut.transcript ^ rules.transcript ^
-                        slow_link.transcript;
+                        slow_link.transcript ^ unfit.transcript;
   outcome.tally = tally_of(cluster);
   outcome.tally.emplace_back("atomic calls checked", calls.checked);
   outcome.tally.emplace_back("uses of kept keys checked in full regions", use.checked);
@@ -322,6 +325,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   outcome.tally.emplace_back("sessions checked after a long cut", long_cut.checked);
   outcome.tally.emplace_back("reads and bystanders checked under rules for keys", rules.checked);
   outcome.tally.emplace_back("erases timed on slow links", slow_link.checked);
+  outcome.tally.emplace_back("answers checked beside unfit members", unfit.checked);
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }
