@@ -139,11 +139,14 @@ void Checker::stepped(NodeId node) {
 void Checker::note_clock_faults() {
   for (const NodeId node : world_.members_up()) {
     const Ms tolerance = world_.store(node).options().max_drift / 2;
-    if (std::chrono::abs(world_.wall_error(node)) > tolerance) clock_fault_ = world_.now();
+    // The fault of a node that waits out a lead lasts until its wall time has reached its stamps.
+    const Ms lead = world_.store(node).clock().ahead_of(world_.wall(node));
+    const bool waits_out_lead = lead > 2 * tolerance && lead <= 10s && world_.engine(node).clock_is_wrong();
+    if (std::chrono::abs(world_.wall_error(node)) > tolerance || waits_out_lead) clock_fault_ = world_.now();
   }
 }
 
-/// A node never stamps more than 2 × `max_drift` ahead of its wall time, because it restarts instead. So once
+/// A node whose stamps lead its wall time by more than 2 × `max_drift` restarts or waits the lead out. So once
 /// all wall times are correct to within `max_drift` / 2, a write beats every write made 3 × `max_drift`
 /// before it.
 void Checker::check_true_time(NodeId node, const Write& write) const {
