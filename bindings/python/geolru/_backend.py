@@ -28,6 +28,8 @@ _DECIDER_TIMEOUT_MS = 4000
 
 _emptied: weakref.WeakSet[Cache] = weakref.WeakSet()  # The caches that have warned of a large session.
 
+_COPY_CHECK_MS = 1000
+
 
 def make_cache(settings: Mapping[str, Any]) -> Cache:
     """Both frameworks cache their own response objects, so the codec is pickle unless another is set."""
@@ -87,11 +89,17 @@ class Backend:
                waits: bool = False) -> Steps[dict[str, Any]]:
         """With `waits`, asks again while nobody answers, for as long as the present outage allows."""
         timeout = self._cache._own().outage.timeout() if waits else None
-        fetched: Fetched = yield Fetch(tuple(keys), reach or self._reach, timeout)
-        found = {key: value for key, value in zip(keys, fetched.values) if value is not MISSING}
-        if waits and self._raises and not (found or fetched.is_answered):
-            raise Unreachable.of_fetch()
-        return found
+        while True:
+            fetched: Fetched = yield Fetch(tuple(keys), reach or self._reach, timeout)
+            found = {key: value for key, value in zip(keys, fetched.values) if value is not MISSING}
+            if not waits or found or fetched.is_answered:
+                return found
+            if self._raises:
+                raise Unreachable.of_fetch()
+            # Django's own engine takes any error for a logout, so it waits out a copy that still advances.
+            if not self._cache.health().joining:
+                return found
+            timeout = _COPY_CHECK_MS
 
     def _places(self, keys: list[str]) -> Steps[list[str]]:
         """Returns the key under which each of `keys` is written."""

@@ -1,0 +1,43 @@
+"""What a program does while the member that it embeds copies for longer than connect_timeout."""
+import contextlib
+import time
+
+import pytest
+from django.test import override_settings
+
+import geolru
+import geolru._outage
+from relay import Relay
+from rig import PATIENCE, eventually, reserved_port
+from session_site import log_in, serve, who
+from support import in_thread
+from test_frameworks import caches, django_caches
+from test_outages import DJANGOS, OURS
+from test_servers import stack  # noqa: F401
+
+
+@pytest.mark.parametrize("engine", [OURS, DJANGOS])
+def test_loads_run_and_nobody_is_logged_out(stack, monkeypatch, engine):  # noqa: F811
+    monkeypatch.setattr(geolru._outage, "_WAIT_SECONDS", 0.2)
+    stack.enter_context(override_settings(SESSION_ENGINE=engine, SESSION_COOKIE_AGE=3600))
+    port = stack.enter_context(reserved_port())
+    relay = stack.enter_context(contextlib.closing(Relay(port, bytes_per_s=50_000)))
+    with django_caches("site", region="us", listen=f"127.0.0.1:{port}", advertise=relay.address):
+        source = stack.enter_context(caches["default"].cache)
+        cookies = [serve(log_in)[1] for _ in range(20)]
+        for number in range(2_000):
+            source.set(f"page:{number}", bytes(10_000))
+    stack.enter_context(django_caches("site", region="eu", seeds=[relay.address], connect_timeout=2))
+    copying = stack.enter_context(caches["default"].cache)
+    time.sleep(2.5)
+    assert copying.health().joining
+    assert copying.get_or_load("row", lambda key: "loaded") == "loaded"
+    with pytest.raises(geolru.Unreachable):
+        copying.fetch("nobody", timeout=0.05)
+    visits = in_thread(lambda: [serve(who, cookie)[0] for cookie in cookies])
+    time.sleep(1.5)
+    relay.bytes_per_s = None
+    seen = set(visits.result(PATIENCE))
+    assert seen == {"Ada"} if engine == DJANGOS else "error" in seen and seen <= {"Ada", "error"}
+    eventually(lambda: copying.health().ready, "the copy")
+    assert {serve(who, cookie)[0] for cookie in cookies} == {"Ada"}
