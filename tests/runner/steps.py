@@ -110,7 +110,7 @@ def server(plan):
 @step("ci")
 def python_newest(plan):
     """the Python package on the newest Python and frameworks, if micromamba is installed"""
-    built = plan.folder("build").build("python", "demo/geolru-node")
+    built = plan.folder("build").build("python", "demo/geolru-node", "server/geolru-server")
     for name, flags in (("newest Python", ""), ("newest Celery", "--celery")):
         command = f"tests/python/newest build {flags}"
         installed = plan.install(f"environment of the {name}", f"{command} --prepare")
