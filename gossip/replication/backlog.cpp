@@ -41,9 +41,12 @@ void Backlog::note_strangers(Now now) {
   // Nodes that only dial hear of each other through a listener. So after a listener's restart, the members
   // that its first peers name may not be all. Both sides keep every stub until the others have had time to dial.
   const Member* const own = cluster_.membership.find(store_.self());
+  // Listeners that have all restarted know no more together than each does alone.
+  const bool is_old = now.steady - started_at_ >= redialling_time;
+  const bool listens = own == nullptr || !own->address.empty();
   const auto knows_all = [&](const Link& link) {
-    if (link.peer().address.empty()) return now.steady - started_at_ >= redialling_time;
-    return own == nullptr || !own->address.empty() || now.wall - link.peer().began >= redialling_time;
+    if (link.peer().address.empty()) return is_old;
+    return now.wall - link.peer().began >= redialling_time || (listens && (is_old || options_.seeds.empty()));
   };
   awaits_diallers_ = is_linked && !links_.any_established(knows_all);
   has_linked_ = has_linked_ || is_linked;

@@ -96,12 +96,13 @@ TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim]") 
 }
 
 TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim]") {
-  const Outcome outcome =
-      run(Faults::swarm(GENERATE(933305287ULL,     // A whole region leaves, and starts again behind a cut.
-                                 933549686ULL,     // The relay between two nodes that only dial crashes.
-                                 933549479ULL,     // A new member has a slow clock.
-                                 732921710ULL,     // A member starts in a short gap between two cuts.
-                                 732921983ULL)));  // A sweep meets the entries of a clear.
+  const Outcome outcome = run(
+      Faults::swarm(GENERATE(933305287ULL,     // A whole region leaves, and starts again behind a cut.
+                             933549686ULL,     // The relay between two nodes that only dial crashes.
+                             437439100ULL,     // All listeners restart before a node that only dials is back.
+                             933549479ULL,     // A new member has a slow clock.
+                             732921710ULL,     // A member starts in a short gap between two cuts.
+                             732921983ULL)));  // A sweep meets the entries of a clear.
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
