@@ -63,7 +63,7 @@ void Digests::on_hello(const Link& link, std::uint64_t origins_hash) {
   if (origins_hash != states_[link].hello_origins->hash) states_[link].hello_origins.reset();
 }
 
-bool Digests::on_digest(Link& link, const Digest& digest) {
+bool Digests::on_digest(Now now, Link& link, const Digest& digest) {
   DigestState& state = states_[link];
   if (!digest.known.empty()) {
     // `known` lists watermarks by position, without origin ids. That is valid only in the peer's first
@@ -80,7 +80,7 @@ bool Digests::on_digest(Link& link, const Digest& digest) {
   if (state.has_sent) state.hello_origins.reset();
   link.progress.on_digest(digest);
   cluster_.absences.inherit(digest.absent);
-  restoration_.on_digest(link, digest.testimony);
+  restoration_.on_digest(now, link, digest.testimony);
   return true;
 }
 

@@ -32,7 +32,7 @@ class Digests : Component {
   void on_hello(const Link& link, std::uint64_t origins_hash);
   /// Records the peer's watermarks and GC horizons in `link.progress`. Returns false if the digest lists
   /// watermarks by position although the two nodes have no agreed list of origins.
-  [[nodiscard]] bool on_digest(Link& link, const Digest& digest);
+  [[nodiscard]] bool on_digest(Now now, Link& link, const Digest& digest);
   [[nodiscard]] bool has_heard(const Link& link) const { return states_[link].has_heard; }
   /// Returns true unless the peer's digests show that it has no snapshot which waits for a catch-up.
   [[nodiscard]] bool may_be_restored(const Link& link) const {

@@ -21,7 +21,7 @@ Verdict Receiver::on_digest(Now now, Link& link, const Digest& digest) {
   if (link.progress.is_quarantined() != digest.quarantined) cluster_.topology.schedule_review();
   link.progress.set_quarantined(digest.quarantined);
   cluster_.origin_evictor.evict_for_numbers(now);
-  if (!digests_.on_digest(link, digest))
+  if (!digests_.on_digest(now, link, digest))
     return ProtocolError{&EngineStats::rejected_out_of_turn,
                          "its digest is of origins that it did not greet with"};
   if (digest.begins != 0) catch_up_client_.on_begin(now, link, digest);

@@ -52,6 +52,10 @@ SavedState Restoration::save(Now now) {
     awaited = awaited_;
     awaited.insert(included_.begin(), included_.end());
   }
+  for (const auto& [origin, heard_at] : unlisted_) {
+    if (cluster_.membership.find(origin) == nullptr && now.steady - heard_at < timing::member_lifetime)
+      awaited.insert(origin);
+  }
   for (const Member* member : cluster_.peers.members_not_replaced()) {
     const bool has_ended =
         member->left && !member->returns && cluster_.watermarks.of(member->origin) >= member->stamp;
@@ -180,7 +184,13 @@ Testimony Restoration::testify(Now now, const Link& link) const {
   return testimony;
 }
 
-void Restoration::on_digest(const Link& link, const Testimony& testimony) {
+void Restoration::on_digest(Now now, const Link& link, const Testimony& testimony) {
+  std::erase_if(unlisted_, [&](const auto& row) {
+    return now.steady - row.second >= timing::member_lifetime ||
+           cluster_.membership.find(row.first) != nullptr;
+  });
+  if (cluster_.membership.find(link.peer().origin) == nullptr && unlisted_.size() < runs_inherited_max)
+    unlisted_[link.peer().origin] = now.steady;
   peers_[link].is_unconfirmed = testimony.is_unconfirmed;
   peers_[link].revision = testimony.revision;
 }

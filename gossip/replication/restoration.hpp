@@ -17,6 +17,7 @@
 // know, it has already merged. tests/model/restarts.py checks these rules.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -58,7 +59,7 @@ class Restoration : Component {
   [[nodiscard]] Testimony summary(const Link& link) const;
   /// Returns the testimony for the digest that begins a catch-up.
   [[nodiscard]] Testimony testify(Now now, const Link& link) const;
-  void on_digest(const Link& link, const Testimony& testimony);
+  void on_digest(Now now, const Link& link, const Testimony& testimony);
   /// Called when a catch-up or resync is complete and its watermarks are adopted.
   void on_caught_up(Now now, const Heard& heard);
 
@@ -101,7 +102,9 @@ class Restoration : Component {
   std::optional<SteadyMs> witness_since_;  // Reaches back before a restart only once the node is confirmed.
   std::set<Origin> awaited_, included_;    // Both only grow. Each has at most Testimony::runs_max runs.
   std::vector<Origin> inherited_;          // The runs that this node's own snapshot included, newest first.
-  std::uint32_t revision_ = 0;             // Rises when the testimony changes.
+  // The peers that have no membership record here because the clocks are far apart, and when each was last heard.
+  std::map<Origin, SteadyMs> unlisted_;
+  std::uint32_t revision_ = 0;  // Rises when the testimony changes.
   bool was_released_ = false, were_dropped_ = false;
   PerLink<Peer> peers_{links_};
 };

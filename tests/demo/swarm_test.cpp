@@ -107,6 +107,12 @@ TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim]") {
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a snapshot awaits a peer whose clock was too far ahead for a membership record", "[sim]") {
+  const Outcome outcome = run(Faults::swarm(437439227));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: a watermark from the far future does not delay later writes", "[sim]") {
   const Outcome outcome = run(Faults::swarm(933304476));
   INFO(outcome.problem);
