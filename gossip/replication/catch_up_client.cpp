@@ -99,6 +99,7 @@ void CatchUpClient::keep_catch_up(Now now, Link& link) {
       !state.resumed_from || state.current->resume_token != state.resumed_from->resume_token;
   if (has_moved) {
     state.current->lost_at = now.steady;
+    state.current->was_reset = now.steady - state.advanced_at < timing::stream_gap;
     if (!state.current->replay) claim_source(now, link, timing::cut_off_wait);
   }
   cut_off_.insert_or_assign(link.peer().origin, *std::exchange(state.current, std::nullopt));
@@ -169,7 +170,7 @@ void CatchUpClient::on_role_changed(Now now, Link& link) {
   } else if (link.streams.in() != Link::In::unrequested) {
     // This node may now have to relay the peer's writes to its region. It stored the earlier writes without
     // relaying them, so it requests a new catch-up.
-    request(now, link, Request::catch_up, may_replay(link));
+    request(now, link, Request::catch_up, may_replay(now, link));
   }
 }
 
@@ -209,9 +210,9 @@ void CatchUpClient::request_if_due(Now now) {
       state.resyncs = 0;
       if (link.roles.peer_role() == Role::none || !is_unrequested) continue;
       if (resync_.awaits(link)) resync_.abandon();  // Other peers have delivered the missed writes.
-      if (now.steady < state.not_before || (!may_replay(link) && is_deferred(now, link))) continue;
+      if (now.steady < state.not_before || (!may_replay(now, link) && is_deferred(now, link))) continue;
       state.deferred_at.reset();
-      request(now, link, Request::catch_up, may_replay(link));
+      request(now, link, Request::catch_up, may_replay(now, link));
     } else if (resync_.awaits(link) && is_unrequested && !link.progress.is_quarantined() &&
                now.steady >= state.not_before) {
       resync_.resume(now, link);
@@ -290,9 +291,14 @@ bool CatchUpClient::is_resync_due(Now now, const Link& link) {
 }
 
 /// A replay suffices once this node has had the writes of the peer's region. It carries no testimony.
-bool CatchUpClient::may_replay(const Link& link) const {
+bool CatchUpClient::may_replay(Now now, const Link& link) const {
   if (!link.speaks_replays() || !ever_caught_up_ || store_.hides_replicas() ||
       restoration_.summary(link).is_unconfirmed)
+    return false;
+  // Only a whole catch-up resumes a push. A detour would otherwise begin again after each reset of its link.
+  if (const auto kept = cut_off_.find(link.peer().origin);
+      kept != cut_off_.end() && !kept->second.replay && kept->second.was_reset &&
+      now.steady - kept->second.lost_at < timing::resync_kept)
     return false;
   return std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
     return row.second.region == link.peer().region && !cluster_.watermarks.of(row.first).is_zero();

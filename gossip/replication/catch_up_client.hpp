@@ -118,7 +118,7 @@ class CatchUpClient : Component {
 
   void coordinate(Now now, Link& link);
   void exchange_testimony(Now now, Link& link);
-  [[nodiscard]] bool may_replay(const Link& link) const;
+  [[nodiscard]] bool may_replay(Now now, const Link& link) const;
   [[nodiscard]] bool is_large(const Link& link) const;
   void request(Now now, Link& link, Request what, bool is_replay = false);
   void ask_other_peer(Now now, const Link& forgetful);

@@ -89,6 +89,7 @@ TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim]"
 TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim]") {
   const Outcome outcome = run(Faults::swarm(
       GENERATE(396576490ULL,     // The link that carries the detour is reset.
+               437439677ULL,     // Each push takes longer than its link lasts.
                396576717ULL,     // Two regions only dial, so their detour lasts.
                396577107ULL)));  // The only listener crashes with writes that it has acknowledged.
   INFO(outcome.problem);
