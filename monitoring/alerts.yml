@@ -4,13 +4,23 @@ groups:
   - name: geolru
     rules:
       - alert: GeolruProblem
-        expr: geolru_problem{code!~"catching_up|source_behind|reserve_low"} == 1
+        expr: geolru_problem{code!~"catching_up|source_behind|reserve_low|stands_aside"} == 1
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} reports the problem {{ $labels.code }}"
           description: The cache keeps serving, but may miss writes of other nodes. Its health() and its log give the cause.
+
+      - alert: GeolruStandsAside
+        # A member that is short of CPU may return for a moment, and then fall behind again.
+        expr: max_over_time(geolru_problem{code="stands_aside"}[2m]) == 1
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} keeps sending its callers to its neighbours"
+          description: Its clock is wrong, or it is far behind. Check its time service, its CPU limit and its network.
 
       - alert: GeolruNotCaughtUp
         expr: geolru_caught_up == 0
@@ -175,5 +185,5 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has held all commands on keys for 2 minutes"
+          summary: "{{ $labels.instance }} has served no keys for 2 minutes"
           description: The server is still joining its cluster. GEOLRU.HEALTH and the log give the cause.

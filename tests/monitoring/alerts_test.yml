@@ -8,6 +8,7 @@ tests:
       - {series: 'geolru_problem{instance="a", code="catching_up"}', values: 1x23}
       - {series: 'geolru_problem{instance="a", code="source_behind"}', values: 0 1 0 1x20}
       - {series: 'geolru_problem{instance="a", code="reserve_low"}', values: 0 1 0 1x20}
+      - {series: 'geolru_problem{instance="a", code="stands_aside"}', values: 0 0 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1}
       - {series: 'geolru_staleness_seconds{instance="a", region="west"}', values: 0 90 0 120x20}
       - {series: 'geolru_loads_total{instance="a"}', values: 0+100x23}
       - {series: 'geolru_loads_failed_total{instance="a"}', values: 0+1x3 53+50x19}
@@ -28,6 +29,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="GeolruProblem"}', value: 1}
           - {labels: '{alertname="GeolruRegionStale"}', value: 1}
+          - {labels: '{alertname="GeolruStandsAside"}', value: 1}
           - {labels: '{alertname="GeolruReserveLow"}', value: 1}
           - {labels: '{alertname="GeolruSourceBehind"}', value: 1}
           - {labels: '{alertname="GeolruLoadsFailing"}', value: 1}
