@@ -171,6 +171,7 @@ gossip_tests = files(
   'gossip/stream_test.cpp',
   'gossip/topology_test.cpp',
   'gossip/transfer_test.cpp',
+  'gossip/unfit_test.cpp',
   'gossip/versions_test.cpp',
   'gossip/wall_time_test.cpp',
   'gossip/window_test.cpp',

@@ -35,7 +35,9 @@ Whereabouts Fetcher::locate(Now now, const Waiter& waiter, Fetching* fetching) {
   };
   const bool awaits_link = waiter.radius == Ms::max() && sources_.expects_distant_link(now) &&
                            std::ranges::none_of(fetching->attempts, is_distant_denial);
-  const bool has_value = *wanted != crdt::Version{} || fetching->question.has_stub();
+  // A member that is starting or far behind may lack even the stub of a key that exists.
+  const bool has_value = *wanted != crdt::Version{} || fetching->question.has_stub() ||
+                         !cluster_.lifecycle.is_warm() || cluster_.impairments.stands_aside(now);
   const bool is_coming =
       *wanted > fetching->version || fetching->is_announced || is_heard(now, transfers_.source_of(hash));
   if (may_fetch && (is_coming || (has_value && (asked == elsewhere || awaits_link)))) return elsewhere;

@@ -86,7 +86,8 @@ geolru_member describe(const Member& member, MembersReport& report) {
           .alive = member.alive,
           .linked = member.linked,
           .lag_known = member.lag_known,
-          .zone = report.keep(member.zone)};
+          .zone = report.keep(member.zone),
+          .stands_aside = member.stands_aside};
 }
 
 geolru_why describe(const Why& why, WhyReport& report) {

@@ -542,6 +542,7 @@ typedef struct geolru_member {
   bool linked;
   bool lag_known;
   const char* zone;
+  bool stands_aside;
 } geolru_member;
 
 typedef struct geolru_members {

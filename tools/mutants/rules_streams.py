@@ -185,7 +185,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("ingress: not over what a neighbour may lack from before", "gossip/replication/receiver.cpp",
      "  if (heartbeat.complete && link.relays()) sender_.begin_relaying(link);\n", ""),
     ("ingress: what came before the role is asked for again", "gossip/replication/catch_up_client.cpp",
-     "    request(now, link, Request::catch_up, may_replay(link));\n  }\n}",
+     "    request(now, link, Request::catch_up, may_replay(now, link));\n  }\n}",
      "    if (link.streams.in() == Link::In::live) {\n"
      "      link.streams.on_requested(true);\n"
      "      link.streams.on_caught_up();\n"

@@ -31,6 +31,7 @@ Ref member_fields(const Member& member) {
       .add("origin", member.origin)
       .add("since", member.since)
       .add("state", static_cast<int>(member.state))
+      .add("stands_aside", member.stands_aside)
       .take();
 }
 

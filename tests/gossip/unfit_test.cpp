@@ -1,0 +1,109 @@
+// A member that cannot keep its promises says so, and keeps no caller waiting.
+#include "tests/gossip/regions.hpp"
+#include "tests/support/catch.hpp"
+
+using namespace geolru::gossip;
+
+namespace {
+
+geolru::Health fitness_of(const Wires& wires, const Wires::Node& node) {
+  return node.engine->health(wires.now(node));
+}
+
+bool is_aside(const Wires& wires, const Wires::Node& node) {
+  return std::ranges::count(fitness_of(wires, node).problems, "stands_aside", &geolru::Problem::code) != 0;
+}
+
+Setup for_followers() {
+  Setup setup = roomy();
+  setup.engine.serves_followers = true;
+  return setup;
+}
+
+}  // namespace
+
+TEST_CASE("unfit: joining lasts while the copy advances, and never resumes", "[unfit]") {
+  Wires wires;
+  auto& seed = wires.add(roomy());
+  for (int i = 0; i < 300; ++i) wires.set(seed, "page" + std::to_string(i), std::string(50'000, 'x'));
+  auto& node = wires.add(joining({&seed}, roomy()));
+  const auto copy_some = [&] {
+    wires.stall(seed, node, false);
+    const std::uint64_t before = node.stats().values_in;
+    REQUIRE(wires.run_until([&] { return node.stats().values_in > before; }));
+    wires.stall(seed, node);
+  };
+  for (int i = 0; i < 3; ++i) {
+    copy_some();
+    wires.run(2s);
+  }
+  CHECK(fitness_of(wires, node).joining);
+  SECTION("a dropped link does not shorten it, and callers do not wait") {
+    wires.cut(seed, node);
+    wires.run(2s);
+    CHECK(fitness_of(wires, node).joining);
+    wires.fetch(node, "nobody");
+    REQUIRE(node.fetched.size() == 1);
+    CHECK(node.fetched[0].is_unreachable);
+  }
+  SECTION("a copy that has stopped ends it") {
+    wires.run(3'500ms);
+    CHECK_FALSE(fitness_of(wires, node).joining);
+    copy_some();
+    CHECK_FALSE(fitness_of(wires, node).joining);
+  }
+}
+
+TEST_CASE("unfit: refusals keep a member cold unless it has copied from a warm neighbour", "[unfit]") {
+  Wires wires;
+  Setup stranger;
+  stranger.engine.cluster = "other";
+  auto &one = wires.add(stranger), &other = wires.add(stranger);
+  auto& neighbour = wires.add();
+  auto& second = wires.add(joining({&neighbour}));
+  wires.run(2s);
+  wires.cut(second, neighbour);
+  wires.run(15s);
+  auto& refused = wires.add(joining({&one, &other}));
+  auto& exempt = wires.add(joining({&one, &other, &neighbour}));
+  wires.cut(exempt, second);
+  wires.run(8s);
+  CHECK(fitness_of(wires, refused).ready);
+  CHECK_FALSE(fitness_of(wires, refused).warm);
+  CHECK(fitness_of(wires, exempt).warm);
+  CHECK(fitness_of(wires, one).warm);
+  wires.cut(refused, one);
+  wires.cut(refused, other);
+  wires.run(12s);
+  CHECK(fitness_of(wires, refused).warm);
+}
+
+TEST_CASE("unfit: a wrong clock sends a member aside only beside a good neighbour", "[unfit]") {
+  const bool do_neighbours_serve = GENERATE(true, false);
+  TwoRegions cluster{2, 1ms, do_neighbours_serve ? for_followers() : roomy()};
+  Wires& wires = cluster.wires;
+  auto& node = *cluster.eu[1];
+  node.wall_offset = 2s;
+  wires.run(4s);
+  REQUIRE(node.engine->clock_is_wrong());
+  CHECK(is_aside(wires, node) == do_neighbours_serve);
+  CHECK(fitness_of(wires, node).warm);
+  CHECK_FALSE(is_aside(wires, *cluster.eu[0]));
+  wires.cut(node, *cluster.eu[0]);
+  wires.run(10ms);
+  CHECK_FALSE(is_aside(wires, node));
+}
+
+TEST_CASE("unfit: a member that has emptied itself stands aside until it has copied again", "[unfit]") {
+  TwoRegions cluster{2, 20ms, for_followers()};
+  Wires& wires = cluster.wires;
+  auto& node = *cluster.eu[1];
+  wires.set(*cluster.eu[0], "session", "in");
+  node.wall_offset = 60s;
+  wires.run(4s);
+  node.wall_offset = 0s;
+  REQUIRE(wires.run_until([&] { return node.stats().lives_from_nothing == 1; }));
+  CHECK(is_aside(wires, node));
+  REQUIRE(wires.run_until([&] { return !is_aside(wires, node); }));
+  CHECK(wires.get(node, "session") == "in");
+}

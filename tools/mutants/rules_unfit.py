@@ -1,0 +1,30 @@
+"""Mutants of the rules for members that are copying, refused, withholding or impaired."""
+
+LIFECYCLE = "gossip/liveness/lifecycle.hpp"
+IMPAIRMENTS = "gossip/cluster/impairments.cpp"
+ARREARS = "gossip/liveness/arrears.cpp"
+
+MUTANTS: list[tuple[str, str, str, str]] = [
+    ("unfit: joining lasts while the copy advances", LIFECYCLE,
+     "    advanced_at_ = now.steady;\n", "    static_cast<void>(now);\n"),
+    ("unfit: joining never resumes", LIFECYCLE,
+     "return may_join_ && ", "return "),
+    ("unfit: empty members do not vouch for each other", "gossip/session/roles.cpp",
+     "if (client.has_copied_neighbour() ||", "if (true ||"),
+    ("unfit: a refused member stays cold", IMPAIRMENTS,
+     "if (seeds.empty()) return seeds;", "if (true) return {};"),
+    ("unfit: a copy from a warm neighbour outweighs refusals", IMPAIRMENTS,
+     "return link.roles.is_warm() &&", "return false &&"),
+    ("unfit: a member stands aside only beside a good neighbour", IMPAIRMENTS,
+     "relinks_by_ || has_good_neighbour(now) ?", "relinks_by_ || true ?"),
+    ("unfit: an emptied member stands aside while it links again", IMPAIRMENTS,
+     "has_good_neighbour(now) ? suspect_at(now.steady) : now.steady", "now.steady"),
+    ("unfit: a member that is far behind stands aside", ARREARS,
+     "lag > far_lag &&", "false &&"),
+    ("unfit: a slow sender sends nobody aside", ARREARS,
+     "reports.prompt_up_to - has_until > far_lag - prompt_lag", "true"),
+    ("unfit: a member that misses a neighbour decides nothing", "gossip/elect/election.cpp",
+     "fitness_.misses_neighbour || ", ""),
+    ("unfit: followers leave a member that has lost its neighbours", "gossip/follow/member_search.cpp",
+     "is_neighbour) >= 2", "is_neighbour) < 0"),
+]
