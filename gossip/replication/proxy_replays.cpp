@@ -10,6 +10,8 @@ namespace {
 constexpr Ms silence_min = timing::remote_heartbeat_idle * 3 / 2;
 /// This long after a writer's end, its proxy has either finished or has a late stream.
 constexpr Ms proxy_seen_within{7'000};
+/// The ended writer's watermark follows the proxy's last record within this time: three idle heartbeats and a report.
+constexpr Ms proxy_confirmed_within = 4 * timing::remote_heartbeat_idle;
 
 bool has_reached(const Link& link, const Stamps& stamps) {
   return unsafe_up_to(stamps, link.progress.watermarks()).is_zero();
@@ -126,8 +128,13 @@ void ProxyReplays::rewind(const Link& link) {
     found->second = {.current = found->second.confirmed, .confirmed = found->second.confirmed};
 }
 
-bool ProxyReplays::is_left_to_proxy(Now now, const Link& link, Origin writer) const {
-  const Ms silence = cluster_.watermarks.stalled_for(writer, now.steady);
+bool ProxyReplays::is_left_to_proxy(Now now, const Link& link, Origin writer) {
+  // A restart removes the old incarnation from the membership, so its region is unknown.
+  const Member* const ended = cluster_.membership.find(writer);
+  Ms silence = cluster_.watermarks.stalled_for(writer, now.steady);
+  // The last watermark of a neighbour that has crashed may have come late, through another neighbour.
+  if (ended != nullptr && cluster_.peers.lacks_link(*ended))
+    silence = std::max(silence, cluster_.freshness.lag_of(now, writer).value_or(silence));
   if (!link.speaks_replays() || writer == Origin::none || silence < silence_min) return false;
   const auto lags = [&](Origin origin) {
     return cluster_.watermarks.of(origin).ms() - link.progress.watermarks().find(origin).ms() >
@@ -136,14 +143,15 @@ bool ProxyReplays::is_left_to_proxy(Now now, const Link& link, Origin writer) co
   const bool may_begin =
       silence < proxy_seen_within && std::min(cluster_.watermarks.of(writer), store_.newest(writer)) >
                                          link.progress.watermarks().find(writer);
-  // A restart removes the old incarnation from the membership, so its region is unknown.
-  const Member* const ended = cluster_.membership.find(writer);
-  return std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
-    const auto& [origin, member] = row;
-    return origin != writer && (ended == nullptr || member.region == ended->region) &&
-           member.region != link.peer().region && !cluster_.peers.is_stalled(now, origin) &&
-           (may_begin || lags(origin));
-  });
+  bool has_proxy = false;
+  for (const auto& [origin, member] : cluster_.membership.all()) {
+    if (origin == writer || (ended != nullptr && member.region != ended->region) ||
+        member.region == link.peer().region || cluster_.peers.is_stalled(now, origin))
+      continue;
+    has_proxy = true;
+    if (lags(origin)) lagged_until_[link] = now.steady + proxy_confirmed_within;
+  }
+  return has_proxy && (may_begin || now.steady < lagged_until_[link]);
 }
 
 }  // namespace geolru::gossip

@@ -39,7 +39,7 @@ class ProxyReplays : Component {
   void clear() { replays_.clear(); }
 
   /// Returns true if `writer` has ended, and a proxy is probably sending its writes to the peer's region.
-  [[nodiscard]] bool is_left_to_proxy(Now now, const Link& link, Origin writer) const;
+  [[nodiscard]] bool is_left_to_proxy(Now now, const Link& link, Origin writer);
 
  private:
   struct Position {
@@ -58,6 +58,8 @@ class ProxyReplays : Component {
   void omit_running(Now now, const Link& link, Position& position);
 
   const ClusterState& cluster_;
+  PerLink<SteadyMs> lagged_until_{
+      links_};                        // Until this time, the proxy's late stream still counts as a backlog.
   std::map<Origin, Replay> replays_;  // By peer. At most limits::catch_ups_kept_max have no link.
 };
 

@@ -65,7 +65,7 @@ TEST_CASE("slow link: a large session never goes missing", "[sim]") {
 }
 
 TEST_CASE("slow link: the large sessions of a writer that crashes cross once", "[sim]") {
-  Faults faults = Faults::none(GENERATE(range(0U, 12U)));
+  Faults faults = Faults::none(GENERATE(range(0U, 48U)));
   CAPTURE(faults.seed);
   faults.regions = 2;
   faults.nodes = 6;
@@ -89,7 +89,7 @@ TEST_CASE("slow link: the large sessions of a writer that crashes cross once", "
   world.pass(10s);
   world.watch(line);
   for (const char* key : {"session1", "session2", "session3"}) world.set(0, key, faults.max_ttl, 1'000'000);
-  world.pass(1s + 200ms * faults.seed);
+  world.pass(1s + 200ms * (faults.seed % 12));
   world.crash(0);
   world.pass(60s);
   CHECK(line.bytes < 4'500'000);

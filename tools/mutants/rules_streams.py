@@ -256,7 +256,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("sessions: a large one is merged with its chunks", "gossip/replication/receiver.cpp",
      "  session.fill(whole.records.front());\n", ""),
     ("proxy: no push begins beside it", "gossip/replication/proxy_replays.cpp",
-     "(may_begin || lags(origin))", "(may_begin && lags(origin))"),
+     "(may_begin || now.steady < lagged_until_[link])", "(may_begin && now.steady < lagged_until_[link])"),
     ("sessions: a cancelled catch-up drops them", "gossip/replication/sender_backlog.cpp",
      "link.is_paced() && !stream.sessions.empty()", "false"),
     ("pacing: only the queue towards the peer counts", "gossip/replication/catch_up_window.cpp",
