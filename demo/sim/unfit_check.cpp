@@ -141,7 +141,12 @@ class UnfitCheck {
   void slow_down() {
     impaired_.insert(sick());
     world_.network().set_intake(sick(), 10'000);
-    watch(30s, [this] { overwrite_pages(region_[1]); });
+    // In half of the seeds, the witness writes too, so that its reports arrive late.
+    const bool do_both_write = random_.chance(500);
+    watch(30s, [&] {
+      overwrite_pages(region_[1]);
+      if (do_both_write) overwrite_pages(region_[2]);
+    });
     expect_aside();
   }
 

@@ -23,7 +23,7 @@ struct ClusterState {
         stalls{context, watermarks, membership},
         lifecycle{context, now},
         clock_watch{context},
-        impairments{context, view, dialer, clock_watch},
+        impairments{context, view, dialer, clock_watch, lifecycle},
         origin_evictor{context, view},
         ownership{context, membership},
         topology{context, now, view, clock_watch},

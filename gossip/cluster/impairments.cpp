@@ -26,21 +26,26 @@ bool Impairments::has_good_neighbour(Now now) const {
 }
 
 Impairments::Aside Impairments::aside(Now now) const {
-  const Aside reason = relinks_by_                ? Aside::emptied
-                       : clock_watch_.is_wrong()  ? Aside::wrong_clock
-                       : arrears_.is_far_behind() ? Aside::far_behind
-                                                  : Aside::no;
+  const Aside reason = relinks_by_                   ? Aside::emptied
+                       : clock_watch_.is_wrong()     ? Aside::wrong_clock
+                       : lifecycle_.copies_late(now) ? Aside::copying
+                       : arrears_.is_far_behind()    ? Aside::far_behind
+                                                     : Aside::no;
   return reason == Aside::no || now.steady < relinks_by_ || has_good_neighbour(now) ? reason : Aside::no;
 }
 
 Words Impairments::describe(Now now) const {
-  const Aside reason = aside(now);
-  return Words{"this member points its callers to its neighbours, because ",
-               reason == Aside::emptied
-                   ? Words{"it has emptied itself after a wrong clock, and is copying the data again"}
-               : reason == Aside::wrong_clock
-                   ? Words{"its clock is wrong; check the time synchronisation of this host"}
-                   : Words{"it is far behind their writes; check its CPU limit and its network"}};
+  constexpr const char* effect = "this member points its callers to its neighbours, because ";
+  switch (aside(now)) {
+    case Aside::wrong_clock:
+      return Words{effect, "its clock is wrong; check the time synchronisation of this host"};
+    case Aside::emptied:
+      return Words{effect, "it has emptied itself after a wrong clock, and is copying the data again"};
+    case Aside::copying:
+      return Words{effect, "its first copy was interrupted, and is not complete yet; check its network"};
+    default:
+      return Words{effect, "it is far behind their writes; check its CPU limit and its network"};
+  }
 }
 
 std::vector<Address> Impairments::refusing_seeds(Now now) const {

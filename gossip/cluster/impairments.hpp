@@ -10,18 +10,21 @@
 #include "gossip/cluster/cluster_view.hpp"
 #include "gossip/cluster/dialer.hpp"
 #include "gossip/liveness/arrears.hpp"
+#include "gossip/liveness/lifecycle.hpp"
 
 namespace geolru::gossip {
 
 class Impairments : Component {
  public:
-  enum class Aside : std::uint8_t { no, wrong_clock, emptied, far_behind };
+  enum class Aside : std::uint8_t { no, wrong_clock, emptied, copying, far_behind };
 
-  Impairments(Context& context, const ClusterView& view, const Dialer& dialer, const ClockWatch& clock_watch)
+  Impairments(Context& context, const ClusterView& view, const Dialer& dialer, const ClockWatch& clock_watch,
+              const Lifecycle& lifecycle)
       : Component{context},
         view_{view},
         dialer_{dialer},
         clock_watch_{clock_watch},
+        lifecycle_{lifecycle},
         arrears_{context, view.watermarks} {}
 
   /// `has_copy` says whether a catch-up has completed since the store was last emptied.
@@ -46,6 +49,7 @@ class Impairments : Component {
   const ClusterView& view_;
   const Dialer& dialer_;
   const ClockWatch& clock_watch_;
+  const Lifecycle& lifecycle_;
   Arrears arrears_;
   // Set while the emptied store awaits its copy. Until this time, the node is expected to link again.
   std::optional<SteadyMs> relinks_by_;

@@ -6,8 +6,8 @@ namespace geolru::gossip {
 namespace {
 
 constexpr Ms prompt_lag{1'000}, far_lag{5'000};
-/// A node that has only stalled reads its backlog within this time.
-constexpr Ms far_for{1'000};
+/// A node that has only stalled reads its backlog within this time, and a witness reports again.
+constexpr Ms far_for{2'000};
 constexpr Ms in_step_for{10'000};
 
 }  // namespace
@@ -36,8 +36,10 @@ void Arrears::on_round(Now now) {
     const Ms lag = store_.clock().now(now.wall) - has_until;
     if (lag <= timing::stream_gap + store_.options().max_drift) continue;
     const Reports& reports = late[sender] = late_[sender];
-    is_far = is_far || (lag > far_lag && reports.prompt_up_to - has_until > far_lag - prompt_lag);
-    if (is_far || now.steady >= reports.slow_until) lagged_at_ = now.steady;
+    if (now.steady < reports.slow_until && reports.prompt_up_to <= has_until + prompt_lag) continue;
+    lagged_at_ = now.steady;
+    // The witness's reports may arrive as late as the stream, so a report need not be ahead of the stream.
+    is_far = is_far || (lag > far_lag && suspect_at(reports.prompt_up_to) > has_until);
   }
   late_ = std::move(late);
   far_since_ = is_far ? std::optional{far_since_.value_or(now.steady)} : std::nullopt;

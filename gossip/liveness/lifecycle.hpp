@@ -60,6 +60,10 @@ class Lifecycle : Component {
     if (is_joining(now)) return !is_copied() || withholds_;
     return !is_copied() && is_served_ && !is_leaving() && !is_overdue(now);
   }
+  /// Returns true if the joining has ended during the first copy, as after a long pause, and the copy is incomplete.
+  [[nodiscard]] bool copies_late(Now now) const {
+    return has_begun_copy_ && !has_copied(now) && !is_joining(now) && !is_leaving();
+  }
   [[nodiscard]] bool has_unresolved_seed() const { return !unresolved_seeds_.empty(); }
   /// Returns true if the first copy has not advanced for `connect_timeout`, counted from the start if none has begun.
   [[nodiscard]] bool is_overdue(Now now) const {

@@ -24,9 +24,14 @@ Setup for_followers() {
 
 TEST_CASE("unfit: joining lasts while the copy advances, and never resumes", "[unfit]") {
   Wires wires;
-  auto& seed = wires.add(roomy());
+  auto& seed = wires.add(for_followers());
+  auto& second = wires.add(joining({&seed}));
+  wires.run(2s);
+  wires.cut(seed, second);
+  wires.run(15s);
   for (int i = 0; i < 300; ++i) wires.set(seed, "page" + std::to_string(i), std::string(50'000, 'x'));
   auto& node = wires.add(joining({&seed}, roomy()));
+  wires.cut(node, second);
   const auto copy_some = [&] {
     wires.stall(seed, node, false);
     const std::uint64_t before = node.stats().values_in;
@@ -51,6 +56,7 @@ TEST_CASE("unfit: joining lasts while the copy advances, and never resumes", "[u
     CHECK_FALSE(fitness_of(wires, node).joining);
     copy_some();
     CHECK_FALSE(fitness_of(wires, node).joining);
+    CHECK(is_aside(wires, node));
   }
 }
 

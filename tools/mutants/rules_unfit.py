@@ -22,7 +22,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("unfit: a member that is far behind stands aside", ARREARS,
      "lag > far_lag &&", "false &&"),
     ("unfit: a slow sender sends nobody aside", ARREARS,
-     "reports.prompt_up_to - has_until > far_lag - prompt_lag", "true"),
+     "if (reported_at - known < prompt_lag)", "if (reported_at > WallMs{})"),
     ("unfit: a member that misses a neighbour decides nothing", "gossip/elect/election.cpp",
      "fitness_.misses_neighbour || ", ""),
     ("unfit: followers leave a member that has lost its neighbours", "gossip/follow/member_search.cpp",
