@@ -15,6 +15,7 @@ void Absences::on_round(Now now, const Stalls& stalls) {
   const WallMs time = store_.clock().now(now.wall);
   note_members(now);
   note_links();
+  forget_renamed();
   note_silence(time, stalls.last(now, Stalls::regions).until > std::exchange(updated_at_, now.steady));
   forget_neighbours(time - store_.options().retention());
   forget_regions(time, time - store_.options().retention());
@@ -50,6 +51,8 @@ void Absences::note_members(Now now) {
       neighbour.unlinked_since = neighbour.unlinked_since.value_or(now.wall);
       if (state == PeerState::linked || state == PeerState::unreachable) neighbour.unlinked_since.reset();
     }
+    if (!is_near && !region.is_member) region.starts.clear();
+    if (!is_near) region.starts[member.address] = member.began;
     awaited.is_member = true;
   }
   for (Region* region : left) region->acknowledged = region->is_member ? region->acknowledged : Hlc{};
@@ -66,6 +69,20 @@ void Absences::note_links() {
     awaited.is_guessed = false;
     if (is_first || acknowledged > awaited.acknowledged) awaited.acknowledged = acknowledged;
   }
+}
+
+/// A region that only a mistyped setting had made is gone once that deploy is rolled back.
+void Absences::forget_renamed() {
+  std::erase_if(regions_, [&](const auto& row) {
+    const auto is_taken = [&](const auto& start) {
+      return !start.first.empty() && std::ranges::any_of(membership_.all(), [&](const auto& other) {
+        return other.second.address == start.first && other.second.began > start.second;
+      });
+    };
+    const Region& region = row.second;
+    return !region.is_member && !region.is_linked && !region.starts.empty() &&
+           std::ranges::all_of(region.starts, is_taken);
+  });
 }
 
 void Absences::note_silence(WallMs time, bool has_stalled) {

@@ -3,7 +3,7 @@
 //
 // A region is *absent* while none of its other members has a recent watermark. Digests name such regions, so a node
 // that starts during a cut inherits them. Stubs are kept for these peers while they have no link:
-//   - a region, until all its members have left or its values have expired;
+//   - a region, until all its members have left or restarted in another region, or its values have expired;
 //   - a neighbour, until it leaves or a newer process has its address. Once its membership record has expired and this
 //     node is linked with most of the region, it is presumed dead. It then counts only if it has a name, until that
 //     name returns or half of the reserve is used. So a returning minority does not empty the majority.
@@ -28,7 +28,8 @@ class Absences : Component {
     /// This node was up to date with the region, and has not stalled since. Otherwise an absence may only mean that
     /// this node has yet to catch up.
     bool is_witnessed = false;
-    bool is_inherited = false;  ///< A peer has witnessed the absence in place of this node.
+    bool is_inherited = false;         ///< A peer has witnessed the absence in place of this node.
+    std::map<Address, WallMs> starts;  ///< When the last known member at each of its addresses began.
   };
   using Regions = std::map<std::string, Region, std::less<>>;
 
@@ -56,6 +57,7 @@ class Absences : Component {
 
   void note_members(Now now);
   void note_links();
+  void forget_renamed();
   void note_silence(WallMs time, bool has_stalled);
   void forget_neighbours(WallMs horizon);
   void forget_regions(WallMs time, WallMs horizon);

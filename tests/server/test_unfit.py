@@ -54,6 +54,22 @@ def test_a_refused_server_is_not_ready_but_answers(world, mistake):
     assert seed.http("/readyz")[0] == 200 and names_itself(seed)
 
 
+def test_the_rollback_of_a_mistyped_region_leaves_no_absent_region(world):
+    first, second = world.start_region(2, *FLAGS)
+    with reserved_port() as port:
+        flags = ["--listen", f"127.0.0.1:{port}", "--seed", first.node_address(), "--name", "third",
+                 "--snapshot-dir", world.folder / "third"]
+        for region in "ue", "eu":
+            third = world.start(*flags, "--region", region)
+            third.wait_for_links(1)
+            time.sleep(2)
+            if region == "ue":
+                third.stop()
+        time.sleep(10)  # A region is reported after 10 s.
+        for server in first, second, third:
+            assert server.connect(3)("GEOLRU.HEALTH")["problems"] == []
+
+
 def test_a_withheld_key_is_unavailable_and_other_keys_work(world):
     with reserved_port() as one, reserved_port() as other:
         first, late = (world.start(*FLAGS, "--listen", f"127.0.0.1:{own}", "--seed", f"127.0.0.1:{seed}",
