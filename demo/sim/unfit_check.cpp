@@ -277,7 +277,11 @@ class UnfitCheck {
     const std::string key = numbered("lock", random_.below(stored_locks));
     add(node, key, [=, this](const gossip::Decision& decision) {
       ++checked_;
-      if (decision.outcome == crdt::Outcome::written) callers_.fail("Knows", node, key + " is granted again");
+      // A warm member that has forgotten a key's stub waits only `fetch_timeout` for answers behind its narrow intake.
+      const bool may_time_out =
+          faults_.capacities[0].stubs < stored_sessions && impaired_.contains(node) && health_of(node).warm;
+      if (decision.outcome == crdt::Outcome::written && !may_time_out)
+        callers_.fail("Knows", node, key + " is granted again");
     });
   }
 

@@ -37,20 +37,25 @@ Whereabouts Fetcher::locate(Now now, const Waiter& waiter, Fetching* fetching) {
                            std::ranges::none_of(fetching->attempts, is_distant_denial);
   // A member that is starting or far behind may lack even the stub of a key that exists.
   const bool has_value = *wanted != crdt::Version{} || fetching->question.has_stub() ||
-                         !cluster_.lifecycle.is_warm() || cluster_.impairments.stands_aside(now);
+                         cluster_.lifecycle.is_settling(now) || cluster_.impairments.stands_aside(now);
   const bool is_coming =
       *wanted > fetching->version || fetching->is_announced || is_heard(now, transfers_.source_of(hash));
   if (may_fetch && (is_coming || (has_value && (asked == elsewhere || awaits_link)))) return elsewhere;
   return asked == absent ? if_denied : unreachable;
 }
 
-/// Judges by the linked peers within `radius` that could supply `version`, and have not answered the fetch.
+/// Judges by the peers within `radius` that could supply `version`, and have not answered the fetch.
 Whereabouts Fetcher::locate_in_sources(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
                                        crdt::Version version) {
   Whereabouts verdict = Whereabouts::absent;
   for (const Source& source : fetching.order) {
     const Link* const link = links_.find(source.link);
-    if (source.distance > radius || link == nullptr) continue;
+    if (source.distance > radius) continue;
+    if (link == nullptr) {
+      // A closed link is no denial. A checked fetch then repeats with the present links.
+      verdict = Whereabouts::unreachable;
+      continue;
+    }
     const Fetching::Attempt* const attempt = fetching.find(source.link);
     const bool may_ask =
         fetching.attempts.size() < limits::fetch_asks_max && leases_.last_owner(hash) != source.link;

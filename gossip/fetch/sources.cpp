@@ -70,9 +70,10 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
     }
   }
   add(links_.with(version.origin));
-  // Without GC horizons, this node has never forgotten a write early, so it knows every key that has reached
-  // it. Asking another region or a silent neighbour for an unknown key is then pointless.
-  const bool knows_keys = version == crdt::Version{} && replica_.gc_horizons().empty();
+  // Without GC horizons, this node has never forgotten a write early, so after its first copy it knows every key.
+  // Asking another region or a silent neighbour for an unknown key is then pointless.
+  const bool knows_keys =
+      version == crdt::Version{} && replica_.gc_horizons().empty() && !cluster_.lifecycle.awaits_copy(now);
   // Adds all neighbours if the region has at most `copies` nodes, because each then owns every key.
   for (const auto& [origin, link] : links_.established()) {
     const bool is_pointless = knows_keys && !has_stalled && !is_heard(now, link);

@@ -4,6 +4,7 @@
 // A member with seeds *joins* until it is admitted, or until its first copy has not advanced for `connect_timeout`.
 #pragma once
 
+#include <optional>
 #include <set>
 
 #include "gossip/link/context.hpp"
@@ -18,7 +19,7 @@ class Lifecycle : Component {
   /// Called once every neighbour waits for this node when it confirms a write, or that wait has timed out.
   void become_admitted() { start_ = Start::admitted; }
   /// Called when a ready node has pulled its share of the keys.
-  void become_warm() { is_warm_ = true; }
+  void become_warm(Now now) { warm_at_ = warm_at_.value_or(now.steady); }
   void begin_dismissing() { exit_ = Exit::dismissing; }
   void begin_leaving() { exit_ = Exit::leaving; }
   void begin_closing() { exit_ = Exit::closing; }
@@ -72,7 +73,9 @@ class Lifecycle : Component {
   [[nodiscard]] WallMs started_at() const { return started_.wall; }
   [[nodiscard]] bool is_copied() const { return start_ >= Start::copied; }
   [[nodiscard]] bool is_admitted() const { return start_ == Start::admitted; }
-  [[nodiscard]] bool is_warm() const { return is_warm_; }
+  [[nodiscard]] bool is_warm() const { return warm_at_.has_value(); }
+  /// Returns true until a second after this node has become warm, as answers may queue behind its last hand-overs.
+  [[nodiscard]] bool is_settling(Now now) const { return !warm_at_ || now.steady - *warm_at_ < Ms{1'000}; }
   /// A member first dismisses its followers, then leaves by delivering its last writes, and then closes its links.
   [[nodiscard]] bool is_dismissing() const { return exit_ >= Exit::dismissing; }
   [[nodiscard]] bool is_leaving() const { return exit_ >= Exit::leaving; }
@@ -90,7 +93,8 @@ class Lifecycle : Component {
 
   Start start_ = options_.seeds.empty() ? Start::copied : Start::copying;
   Exit exit_ = Exit::staying;
-  bool is_warm_ = false, withholds_ = false, may_join_ = true, has_begun_copy_ = false;
+  std::optional<SteadyMs> warm_at_;
+  bool withholds_ = false, may_join_ = true, has_begun_copy_ = false;
   bool is_served_ = false;  // True if some peer streams to this node, or is about to.
   const Now started_;
   SteadyMs served_at_ = started_.steady, advanced_at_ = started_.steady;

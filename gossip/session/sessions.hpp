@@ -62,7 +62,7 @@ class Sessions : Component {
   /// Returns Health::warm, which stays true once it has been true.
   [[nodiscard]] bool is_warm(Now now) const;
   void note_warmth(Now now) {
-    if (is_warm(now)) cluster_.lifecycle.become_warm();
+    if (is_warm(now)) cluster_.lifecycle.become_warm(now);
   }
 
   /// Logs `reason` and closes the link. If the link is established, sends the reason in a goodbye first.

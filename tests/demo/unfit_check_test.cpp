@@ -11,3 +11,8 @@ TEST_CASE("unfit: a half-broken member loses no more than a dead one", "[sim]") 
   INFO("fault " << fault << ", seed " << seed);
   CHECK(check_unfit(static_cast<Unfit>(fault), seed, nullptr).checked >= 600);
 }
+
+TEST_CASE("unfit: a full member of a region that returned empty asks the other region", "[sim]") {
+  // Seed 16 needs a distant fetch during the copy. In seed 63, a distant link closes during a checked fetch.
+  CHECK(check_unfit(Unfit::empty_region, GENERATE(16U, 63U), nullptr).checked >= 600);
+}
