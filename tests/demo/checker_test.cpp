@@ -283,7 +283,7 @@ TEST_CASE("checker: a node that empties itself though its clock is not ahead is 
     Cluster cluster{pair_of_nodes()};
     World& world = cluster.world();
     world.events().run_until(3s);
-    world.set_wall(0, -10s, 0);
+    world.set_wall(0, -20s, 0);
     std::optional<Checker> checker;
     std::optional<Forgetting> forgetting;
     if (is_seen) {

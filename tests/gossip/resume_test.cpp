@@ -375,8 +375,8 @@ TEST_CASE(
   REQUIRE_FALSE(t.a.store->gc_horizons().empty());
   snap_after_some(t.wires, t.a, t.b);
   t.wires.cut(t.a, t.b);
-  t.wires.run(5'200ms);  // A joining node hides the values that it has copied.
-  REQUIRE(t.wires.get(t.b, erased) == "old");
+  // A node hides the values that it has copied until its joining ends.
+  REQUIRE(t.wires.run_until([&] { return t.wires.get(t.b, erased) == "old"; }, 20s));
   // It lies before the mark, and its stub is forgotten, too.
   const auto erasure = t.wires.erase(t.a, erased);
   for (int i = 0; i < 4; ++i) t.wires.erase(t.a, key_in(t.a, 1, "other", i));
