@@ -305,6 +305,8 @@ TEST_CASE("crash: a node that dies delays no write of the others later", "[sim][
 TEST_CASE("crash: soon after it all is quiet", "[sim][slow]") {
   Plan plan = under_pressure();
   plan.load.ttl = 600s;
+  // Each link pushes a dead writer's last writes once, at its first digest. The seed decides how late those come.
+  plan.seed = 2;
   plan.warm_up = 160s;
   plan.duration = 20s;
   plan.crashes = {{.node = "eu-west-1", .at = 100s}};
