@@ -139,11 +139,14 @@ void Checker::stepped(NodeId node) {
 void Checker::note_clock_faults() {
   for (const NodeId node : world_.members_up()) {
     const Ms tolerance = world_.store(node).options().max_drift / 2;
-    // The fault of a node that waits out a lead lasts until its wall time has reached its stamps.
-    const Ms lead = world_.store(node).clock().ahead_of(world_.wall(node));
-    const bool waits_out_lead = lead > 2 * tolerance && lead <= 10s && world_.engine(node).clock_is_wrong();
-    if (std::chrono::abs(world_.wall_error(node)) > tolerance || waits_out_lead) clock_fault_ = world_.now();
+    if (std::chrono::abs(world_.wall_error(node)) > tolerance || waits_out_lead(node))
+      clock_fault_ = world_.now();
   }
+}
+
+bool Checker::waits_out_lead(NodeId node) const {
+  const Ms lead = world_.store(node).clock().ahead_of(world_.wall(node));
+  return lead > world_.store(node).options().max_drift && lead <= 10s && world_.engine(node).clock_is_wrong();
 }
 
 /// A node whose stamps lead its wall time by more than 2 × `max_drift` restarts or waits the lead out. So once

@@ -54,6 +54,8 @@ class Checker final : public Watcher {
   [[nodiscard]] bool may_be_outvoted(NodeId node) const;
   /// Whether some node is excused from agreement as yet, because its clock is outvoted.
   [[nodiscard]] bool is_any_outvoted() const;
+  /// Returns true if the clock of this node was corrected, and its fault lasts until it has reached the last stamp.
+  [[nodiscard]] bool waits_out_lead(NodeId node) const;
 
   [[nodiscard]] const History& history() const { return history_; }
   [[nodiscard]] std::uint64_t checks() const { return checks_; }

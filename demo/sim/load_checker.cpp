@@ -93,6 +93,9 @@ void LoadChecker::wrote(NodeId node, const Write& write) {
 }
 
 void LoadChecker::note_fitness() {
+  for (const NodeId node : world_.members_up()) {
+    if (checker_.waits_out_lead(node)) clock_changing(node);
+  }
   walls_.clear();
   for (NodeId node = 0; node < world_.size(); ++node) walls_.push_back(world_.wall(node));
   const auto [earliest, latest] = std::ranges::minmax(walls_);
