@@ -31,10 +31,11 @@ bool has_problem(const Health& health, std::string_view code) {
 }
 
 void Node::check_health() {
-  const Health health = cache.health();
   const bool held = holds_commands();
+  // The hold outlasts the engine's own timeout, so that a silent seed gives no held command LOADING.
+  is_starting = std::chrono::steady_clock::now() - constructed_at < settings.cache.connect_timeout + Ms{10};
+  const Health health = cache.health();
   metrics.loading.set(health.joining);
-  is_starting = std::chrono::steady_clock::now() - constructed_at < settings.cache.connect_timeout;
   withholds = has_problem(health, "snapshot_unconfirmed");
   stands_aside = has_problem(health, "stands_aside");
   const bool is_copying = health.joining || (!health.ready && has_problem(health, "catching_up"));

@@ -106,7 +106,6 @@ struct Node {
   bool withholds = false;   ///< The values of a snapshot are not confirmed yet.
   bool stands_aside = false;
   bool names_itself = false;  ///< Sentinel's clients may use this server.
-  const std::chrono::steady_clock::time_point constructed_at = std::chrono::steady_clock::now();
   Metrics metrics;
   CommandStats command_stats;
   HashRewrites hash_rewrites;
@@ -118,6 +117,7 @@ struct Node {
   KeyLocks locks{[this](ClientId id) { resume(id); }};
   Mailbox mailbox;
   Cache cache;
+  const std::chrono::steady_clock::time_point constructed_at = std::chrono::steady_clock::now();
   Tracking tracking;
   Keyspace keyspace;
   std::map<ClientId, Session*> sessions;
