@@ -43,8 +43,8 @@ class UnfitCheck {
         faults_{draw_unfit_cluster(seed, random_)},
         world_{world_options(faults_)},
         transcript_{world_, out} {
-    std::ranges::rotate(region_,
-                        region_.begin() + static_cast<std::ptrdiff_t>(random_.below(region_.size())));
+    std::rotate(region_.begin(), region_.begin() + static_cast<std::ptrdiff_t>(random_.below(region_.size())),
+                region_.end());
     for (unsigned i = 0; i <= faults_.nodes; ++i) {
       NodeSpec spec = node_spec(faults_, i < faults_.nodes ? i : static_cast<unsigned>(sick()));
       spec.serves_followers = i < faults_.nodes;
