@@ -138,14 +138,15 @@ void FollowerUsers::load(NodeId node, const std::string& key) {
   if (random_.chance(300)) call.options.verify_share = 1;
   call.throws = random_.chance(50);
   call.loader = [this](const std::string& row) { return Loaded{std::to_string(rows_[row].version)}; };
-  std::map<std::string, std::int64_t> floors;
+  std::map<std::string, Confirmed> confirmed;
   for (const std::string& row : call.keys) {
     writes_.expect_loads(row);
-    floors[row] = rows_.contains(row) ? rows_[row].confirmed[world_.region(node)] : 0;
+    confirmed[row] = rows_.contains(row) ? rows_[row].confirmed[world_.region(node)] : Confirmed{};
   }
-  call.then = [=, this](const std::string& row, const std::optional<Value>& value, bool) {
-    if (value && crdt::parse_decimal(value->view()) < floors.at(row))
-      checker_.fail("Confirmed", node, "a load has returned an outdated row of " + row);
+  call.then = [=, this, began = world_.wall(node)](const std::string& row, const std::optional<Value>& value,
+                                                   bool) {
+    if (value)
+      check_loaded(node, row, crdt::parse_decimal(value->view()).value_or(-1), confirmed.at(row), began);
   };
   get_or_load(world_, node, std::move(call));
 }
@@ -179,16 +180,16 @@ void FollowerUsers::update(NodeId node) {
 
 void FollowerUsers::commit(NodeId node, const std::string& key) {
   const std::int64_t row = ++rows_[key].version;
-  rows_[key].erase = &write(node, key, {.hash = world_.hash(key), .deleted = true}, {},
+  const Call& erase = write(node, key, {.hash = world_.hash(key), .deleted = true}, {},
                             [=, this](const gossip::Decision& decision) {
                               if (!is_calm_) return;
                               callers_.confirm(node, decision.stamp, [=, this](bool is_everywhere) {
                                 if (!is_everywhere) return;
                                 check_confirmed(node, key, decision.stamp);
-                                std::int64_t& confirmed = rows_[key].confirmed[world_.region(node)];
-                                confirmed = std::max(confirmed, row);
+                                rows_[key].confirmed[world_.region(node)][row] = decision.stamp.hlc;
                               });
                             });
+  rows_[key].erases.push_back(&erase);
 }
 
 void FollowerUsers::increment(NodeId node) {
@@ -285,10 +286,26 @@ void FollowerUsers::check_confirmed(NodeId writer, const std::string& key, const
   }
 }
 
+/// `confirmed` has the erases that the node's region had confirmed when the call began.
+void FollowerUsers::check_loaded(NodeId node, const std::string& key, std::int64_t version,
+                                 const Confirmed& confirmed, WallMs began) {
+  const auto missed = confirmed.upper_bound(version);
+  if (missed == confirmed.end()) return;
+  Hlc seen;  // The highest stamp among the erases of the commits that the loader has seen.
+  for (std::int64_t i = 0; i < version; ++i) {
+    for (const Version& record : rows_[key].erases.at(static_cast<std::size_t>(i))->records)
+      seen = std::max(seen, record.as_of);
+  }
+  const bool have_lost =
+      std::all_of(missed, confirmed.end(), [&](const auto& erase) { return erase.second <= seen; });
+  if (!have_lost || began > seen.ms() + world_.spec(0).store.max_drift + writes_.clock_spread())
+    checker_.fail("Confirmed", node, "a load has returned an outdated row of " + key);
+}
+
 void FollowerUsers::check_holdings(NodeId node) {
   for (const auto& [key, row] : rows_) {
     const crdt::BlockRef entry = held(node, key);
-    if (entry && number_in(entry) != row.version && row.erase != nullptr && has_survived(*row.erase) &&
+    if (entry && number_in(entry) != row.version && !row.erases.empty() && has_survived(*row.erases.back()) &&
         !writes_.were_clocks_wrong())
       checker_.fail("Arrives", node, "it holds an outdated row of " + key);
   }

@@ -5,7 +5,8 @@
 //   Arrives    Once all is delivered, no follower holds an overtaken value, and no node a row whose erase has
 //              survived.
 //   Confirmed  While links end only by goodbyes: after a confirmed write, no follower of the region serves an
-//              older value, or returns one from a load.
+//              older value, or returns one from a load. A load that follows another erase with a higher stamp
+//              may do so until `max_drift` after that stamp, as docs/guarantees.md allows for differing clocks.
 //   Order      A write beats its follower's earlier writes at once. If it survives, it beats in the end all
 //              writes that returned earlier, by more than the clocks have differed.
 //   Kept       Every call ends. If links end only by goodbyes, every call is answered, and no set is lost.
@@ -48,11 +49,13 @@ class FollowerUsers final : public Watcher {
     std::string updated = {};  // The last value that an update has written.
     bool is_updating = false;
   };
+  /// The stamps of the confirmed erases of a row, by the version that each one announces.
+  using Confirmed = std::map<std::int64_t, Hlc>;
   /// A row of the database. Its version is also the loaded value.
   struct Row {
     std::int64_t version = 0;
-    const Call* erase = nullptr;
-    std::map<std::size_t, std::int64_t> confirmed = {};  // The version whose erase each region has confirmed.
+    std::vector<const Call*> erases = {};             // The erase that followed each commit, oldest first.
+    std::map<std::size_t, Confirmed> confirmed = {};  // By region.
   };
 
   [[nodiscard]] bool sees_followers() const override { return true; }
@@ -76,6 +79,8 @@ class FollowerUsers final : public Watcher {
   void check_served(NodeId node, const std::string& key, const crdt::BlockRef& entry, Us began, Hlc floor);
   void check_order(NodeId node, const std::string& key, const crdt::Block& entry, Us began) const;
   void check_confirmed(NodeId writer, const std::string& key, const Stamp& write);
+  void check_loaded(NodeId node, const std::string& key, std::int64_t version, const Confirmed& confirmed,
+                    WallMs began);
   void check_holdings(NodeId node);
   [[nodiscard]] bool has_survived(const Call& call) const;
   [[nodiscard]] crdt::BlockRef held(NodeId node, const std::string& key) {

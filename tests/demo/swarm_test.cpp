@@ -108,6 +108,12 @@ TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim]") {
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a load behind a faster clock's erase hides a confirmed erase only briefly", "[sim]") {
+  const Outcome outcome = run(Faults::swarm(GENERATE(769309231ULL, 933304788ULL)));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: a confirmation reports a joiner that is cut off, because it admits itself", "[sim]") {
   const Outcome outcome = run(Faults::swarm(GENERATE(646965830ULL, 646966641ULL)));
   INFO(outcome.problem);
