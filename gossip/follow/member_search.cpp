@@ -37,7 +37,7 @@ void MemberSearch::learn(const Members& members, Origin sender) {
   doubts_member_ = may_be_cut_off || (present_ && own != members.members.end() && !own->serves);
   std::vector<std::tuple<bool, bool, std::uint64_t, std::string>> ranked;
   for (const Member& member : members.members) {
-    if (!is_candidate(member) || !(member.serves || (may_be_cut_off))) continue;
+    if (!is_candidate(member) || !(member.serves || may_be_cut_off)) continue;
     const std::uint64_t draw = crdt::hash_content(member.address) ^ static_cast<std::uint64_t>(store_.self());
     ranked.emplace_back(member.serves, !options_.is_own_zone(member.zone), crdt::mix(draw), member.address);
   }

@@ -64,8 +64,8 @@ class MemberSearch : Component {
   std::deque<std::pair<std::string, Words>>
       failures_;  // The latest targets that failed, each with its reason.
   bool was_refused_ = false;
-  bool doubts_member_ =
-      false;  // The present member stands aside or may be cut off, so any other is preferred.
+  // The present member stands aside or may be cut off, so any other is preferred.
+  bool doubts_member_ = false;
   bool has_known_member_ = false;       // True once `members_` has held an address.
   std::optional<SteadyMs> started_at_;  // Reset once the log has said how to start a member.
 };

@@ -58,8 +58,8 @@ class ProxyReplays : Component {
   void omit_running(Now now, const Link& link, Position& position);
 
   const ClusterState& cluster_;
-  PerLink<SteadyMs> lagged_until_{
-      links_};                        // Until this time, the proxy's late stream still counts as a backlog.
+  // Until this time, the proxy's late stream still counts as a backlog.
+  PerLink<SteadyMs> lagged_until_{links_};
   std::map<Origin, Replay> replays_;  // By peer. At most limits::catch_ups_kept_max have no link.
 };
 

@@ -30,7 +30,8 @@ struct Problem {
   ///   - `reserve_low`: a member or region is absent, and three quarters of `Options::reserve_bytes` are
   ///     used.
   ///   - `neighbour_unlinked`: a neighbour that listens is heard of through others, but has no working link.
-  ///   - `stands_aside`: this member has a wrong clock or is far behind, and a neighbour can take its callers.
+  ///   - `stands_aside`: this member has a wrong clock, is far behind, or lacks data after an emptying or a
+  ///     stalled copy, and a neighbour can take its callers.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };

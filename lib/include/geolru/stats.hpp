@@ -45,7 +45,7 @@ struct Member {
   /// `lag` is a measurement. False until this node has caught up with the member once.
   bool lag_known = false;
   std::string zone = {};  ///< `Options::zone` of that node.
-  /// The member is this node or a linked neighbour, and callers should use another. Its clock is wrong, or it is far behind.
+  /// The member is this node or a linked neighbour, and callers should use another. See `Problem::code`.
   bool stands_aside = false;
 };
 
