@@ -107,7 +107,9 @@ KeyPast StoreCore::past_of(Shard& shard, const LookupKey& key, KeyRule rule, con
 
 Decision StoreCore::execute(const Operation& operation, const Execution& how, WallMs wall) {
   const LookupKey key = lookup_key(hash(operation.key), operation.key);
-  const KeyRule rule = options_.key_rules.of(operation.key);
+  KeyRule rule = options_.key_rules.of(operation.key);
+  // An add saves no session that a request has read. It often takes the session's lock, and must not be dropped.
+  if (rule == KeyRule::session && operation.condition == Condition::absent) rule = KeyRule::none;
   for (;;) {
     const WallMs now = clock_.now(wall);
     Shard& shard = shard_for(key.hash);

@@ -71,6 +71,7 @@ gossip::CallRequest swap_request(Core& core, std::string_view key, const std::op
     request.operation.entry.tags.add(tag);
   // An absent key has no expiry to change, and `declined` must mean a conflict.
   if (!seen && change.kind == EntryChange::Kind::expire) request.operation.action = Action::keep;
+  if (!seen && change.is_add) request.operation.condition = Condition::absent;
   if (change.expires) {
     const crdt::WallMs at{
         std::max(std::chrono::floor<crdt::Ms>(change.expires->time_since_epoch()), crdt::Ms{1})};

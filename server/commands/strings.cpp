@@ -127,6 +127,7 @@ void store(Call& call, std::string_view value, const StringOptions& options,
     is_refused ? call.reply.null() : call.reply.ok();
   }
   if (is_refused) return;
+  if (options.only_if_absent) draft.mark_as_add();
   const bool amends =
       options.only_if_present && !options.returns_old && tags.empty() && draft.type() == Type::string;
   if (!amends) return draft.replace(Type::string, std::string{value}, lifetime, std::move(tags));
@@ -187,6 +188,7 @@ void msetnx(Call& call) {
   for (std::size_t i = 0; i < call.keys.size(); ++i)
     if (call.draft(i).exists()) return call.reply.integer(0);
   replace_all(call);
+  for (std::size_t i = 0; i < call.keys.size(); ++i) call.draft(i).mark_as_add();
   call.reply.integer(1);
 }
 

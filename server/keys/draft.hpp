@@ -103,6 +103,8 @@ class Draft {
   [[nodiscard]] bool has_unnamed_tags(bool has_database_tag) const;
 
   void replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags = {});
+  /// Called by a command that writes only absent keys, such as SETNX.
+  void mark_as_add() { is_add_ = true; }
   /// Changes the value, and keeps the expiry and tags. Creates a missing key.
   void amend(Type type, std::string value);
   /// Like `amend` of a string, for a `sum` that is the old value plus `amount`.
@@ -120,6 +122,7 @@ class Draft {
 
   [[nodiscard]] Change change() const { return is_pretended_ ? Change::none : change_; }
   [[nodiscard]] bool keeps_tags() const { return !has_new_tags_; }
+  [[nodiscard]] bool is_add() const { return is_add_ && exists(); }
   /// Returns whether the change is valid only if the key still has the entry that the command read
   /// (`seen()`). That is so if the change keeps a part of that entry, or relies on the key being absent.
   [[nodiscard]] bool depends_on_seen() const;
@@ -141,7 +144,7 @@ class Draft {
   bool has_new_tags_ = false;   // `tags_` replaces the tags of `seen_`.
   bool amends_absent_ = false;  // `amend` has created the key, as INCR and HSET do.
   std::int64_t added_ = 0;
-  bool is_pretended_ = false, is_renamed_ = false;
+  bool is_pretended_ = false, is_renamed_ = false, is_add_ = false;
   Ms pretended_expiry_{};
 };
 

@@ -51,10 +51,13 @@ void Keyspace::check_keys(const DraftsByKey& drafts) {
     if (draft.change() != Draft::Change::none) check_size("key", key.size(), key_bytes_max);
 }
 
+bool Keyspace::is_session(std::string_view key) const {
+  return longest_match(options_.session_keys, key) > longest_match(options_.database_keys, key);
+}
+
 void Keyspace::require_sessions(std::span<const std::string_view> keys) const {
   for (const std::string_view key : keys) {
-    if (longest_match(options_.session_keys, key) > longest_match(options_.database_keys, key) &&
-        cache_.presence(key) == KeyPresence::withheld)
+    if (is_session(key) && cache_.presence(key) == KeyPresence::withheld)
       throw CommandError{
           "TRYAGAIN the session is from a snapshot that is not confirmed yet; start the missing servers"};
   }
@@ -79,7 +82,8 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
   constexpr std::size_t small_bytes_max = std::size_t{256} << 10;
   EntryChange change{.kind = kind_of(draft.change()),
                      .keeps_ttl = draft.lifetime().kind == Lifetime::Kind::kept,
-                     .keeps_tags = draft.keeps_tags()};
+                     .keeps_tags = draft.keeps_tags(),
+                     .is_add = draft.is_add() && is_session(key)};
   if (change.kind == EntryChange::Kind::amend || change.kind == EntryChange::Kind::set)
     change.value = *draft.value(draft.type());
   AtomicOptions options = atomic_options_;

@@ -32,6 +32,11 @@ class Keyspace {
   static void check_keys(const DraftsByKey& drafts);
   /// Throws TRYAGAIN if one of the keys is a withheld session, because a miss would log its user out.
   void require_sessions(std::span<const std::string_view> keys) const;
+  [[nodiscard]] bool is_session(std::string_view key) const;
+  /// Returns false if `commit` can write the draft.
+  [[nodiscard]] bool needs_decider(std::string_view key, const Draft& draft) const {
+    return draft.depends_on_seen() || (draft.is_add() && is_session(key));
+  }
   /// Writes a draft without asking a decider. The change must not depend on the key's previous entry.
   void commit(Client& writer, std::string_view key, const Draft& draft);
 

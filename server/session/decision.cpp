@@ -72,8 +72,8 @@ void Decision::on_answer(Swapped answer) {
       node_.keyspace.note_write(client_, decided.token, proposal.key, confirms_at_once(proposal));
     for (const auto& [key, draft] : proposal.drafts) {
       if (key == proposal.key) continue;
-      draft.depends_on_seen() ? write_further(key, draft.seen(), 0)
-                              : node_.keyspace.commit(client_, key, draft);
+      node_.keyspace.needs_decider(key, draft) ? write_further(key, draft.seen(), 0)
+                                               : node_.keyspace.commit(client_, key, draft);
     }
   });
 }

@@ -55,7 +55,11 @@ std::optional<std::string_view> decided_key(Call& call) {
     });
     return added != drafts.end() ? std::optional<std::string_view>{added->first} : std::nullopt;
   }
-  return drafts.size() == 1 ? std::optional<std::string_view>{drafts.begin()->first} : std::nullopt;
+  // A plain set of a session could be dropped.
+  const auto decided = std::ranges::find_if(drafts, [&](const auto& each) {
+    return drafts.size() == 1 || (each.second.is_add() && call.node.keyspace.is_session(each.first));
+  });
+  return decided != drafts.end() ? std::optional<std::string_view>{decided->first} : std::nullopt;
 }
 
 }  // namespace

@@ -30,10 +30,22 @@ def test_commands_keep_their_answers(world):
         assert client.pipeline([["SET", key, 1], ["SET", key, 2], ["TTL", key]]) == ["OK", "OK", -1]
         assert client.pipeline([["SET", key, 3, "EX", 60], ["SET", key, 4, "KEEPTTL"], ["TTL", key],
                                 ["GETDEL", key]]) == ["OK", "OK", 60, b"4"]
-    for command in ["SET", "s:1", 1], ["SET", "s:1", 1, "NX"], ["SET", "s:1", 1, "EXAT", 2 ** 31]:
+    for command in ["SET", "s:1", 1], ["SETEX", "s:1", 60, 1], ["SET", "s:1", 1, "EXAT", 2 ** 31]:
         assert client(*command) == "OK"
     assert client.pipeline([["HSET", "s:1", "user", "ada"], ["EXISTS", "s:1"]]) == [1, 0]
     assert sum(server.metric("session_sets_dropped_total") for server in servers) == 4
+
+
+def test_a_lock_under_a_session_prefix_has_one_holder_right_after_its_release(world):
+    clients = [server.connect() for server in world.start_region(3, "--session-keys", "s:")]
+    script = "redis.call('SET', KEYS[1], 1) return redis.call('SETNX', KEYS[2], 'mine')"
+    takes = (["SET", "s:lock", "mine", "NX", "EX", 30], ["SETNX", "s:lock", "mine"], ["MSETNX", "a", 1, "s:lock", "mine"],
+             ["EVAL", "return redis.call('SETNX', KEYS[1], 'mine')", 1, "s:lock"], ["EVAL", script, 2, "a", "s:lock"])
+    for take in takes:
+        for own, other in zip(clients, clients[1:] + clients[:1]):
+            own("DEL", "a", "s:lock")
+            assert own(*take) in ("OK", 1)
+            assert other("SET", "s:lock", "rival", "NX") is None and other("GET", "s:lock") == b"mine"
 
 
 def test_a_cut_of_an_aged_cluster_costs_only_the_rows_that_were_set_in_it(pytestconfig, tmp_path):

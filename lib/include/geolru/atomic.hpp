@@ -118,6 +118,9 @@ struct EntryChange {
   std::optional<std::chrono::system_clock::time_point> expires = std::nullopt;
   /// For `set`: the new entry also has the tags of the old one, even without `keeps_ttl`.
   bool keeps_tags = false;
+  /// For `amend` and `set` of an absent key: the write is a `Cache::add`, which `Options::session_keys` never
+  /// drops. A conflict then has no `Swapped::turn`.
+  bool is_add = false;
 };
 
 /// The result of `Cache::swap`.
