@@ -59,7 +59,7 @@ Amendment plan_session_set(const EntryPlan& wish, const KeyPast& past, bool is_r
   const Amendment ordinary{std::nullopt, wish, rules.now + wish.ttl()};
   const Meta held = past.held.value_or(Meta{});
   // A clear ends only the sessions that existed, or it would block every login. A tombstone with an odd
-  // version is no erase, but a load that found nothing.
+  // version is no logout, but a save of an empty session, or a load that found nothing.
   const bool is_group_erased = past.held && past.group_erased >= held.as_of;
   if (is_group_erased || (held.deleted && held.as_of.raw % 2 == 0)) {
     const Hlc erase = std::max(held.as_of, past.group_erased);
@@ -71,7 +71,7 @@ Amendment plan_session_set(const EntryPlan& wish, const KeyPast& past, bool is_r
     return {.as_of = Hlc{(erase.raw | 1) + 1}, .plan = tombstone, .is_dropped = true};
   }
   if (!is_replicated) return ordinary;
-  if (past.held && !held.deleted && !past.is_doubtful) {
+  if (past.held && !past.is_doubtful) {
     const AmendmentWish save{.changes_value = true, .ttl = wish.ttl(), .renewal = Renewal::full};
     const Amendment amended = plan_amendment(held, {}, save, rules);
     return amended.as_of ? backdated(*amended.as_of, amended.plan.ttl(), wish, rules.now) : ordinary;

@@ -116,7 +116,9 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
     std::unique_lock lock{shard.mutex};
     Sighting seen = sight(shard, key, how.copy, now);
     const bool is_set = operation.action == Action::set || (operation.action == Action::amend && !seen.entry);
-    if (is_set && rule != KeyRule::none) seen.past = past_of(shard, key, rule, operation.entry.tags);
+    const bool is_save = operation.action == Action::erase && operation.is_save && rule == KeyRule::session;
+    if (is_save || (is_set && rule != KeyRule::none))
+      seen.past = past_of(shard, key, rule, operation.entry.tags);
     // The caller of an update cannot see a hidden entry, and so expects none.
     const bool is_hidden = seen.past && how.lacks_nothing && operation.condition == Condition::unchanged &&
                            operation.seen == 0 && seen.entry && shard.hides(*seen.entry);
@@ -187,6 +189,9 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
     return Decision{.outcome = Outcome::declined, .entry = seen.entry, .meta = seen.meta};
   Amendment planned = plan_write(operation, seen, wall);
   if (seen.past) planned = plan_by_rule(planned.plan, *seen.past, how, wall);
+  // Only a tombstone with an even version is a logout.
+  if (seen.past && operation.action == Action::erase && !planned.as_of)
+    planned.as_of = load_time_after(clock_.last());
   if (how.slack && operation.action == Action::expire) {
     const Ms added = planned.expires - seen.meta->expires();
     const bool is_slight = added >= Ms::zero() && added < std::max(*how.slack, Ms{1});

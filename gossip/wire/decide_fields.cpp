@@ -41,6 +41,7 @@ void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   to.setAction(static_cast<std::uint8_t>(operation.action));
   to.setRenewal(static_cast<std::uint8_t>(operation.renewal));
   to.setKeepsExpiry(operation.keeps_expiry);
+  to.setIsSave(operation.is_save);
   to.setConfirms(from.confirms);
   to.setTtlMs(static_cast<std::uint32_t>(plan.ttl().count()));
   to.setSeen(operation.seen);
@@ -66,7 +67,8 @@ ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const Deco
                       .amount = from.getAmount(),
                       .value = bytes_up_to(limits::whole_value_bytes_max, from.getValue()),
                       .keeps_expiry = from.getKeepsExpiry(),
-                      .renewal = enumerator_up_to(crdt::Renewal::full, from.getRenewal())};
+                      .renewal = enumerator_up_to(crdt::Renewal::full, from.getRenewal()),
+                      .is_save = from.getIsSave()};
   const std::string_view attributes = decoding::chars(from.getAttributes());
   decoding::require(crdt::are_valid_attributes(attributes, operation.value.size()), "invalid attributes");
   const Ms ttl{from.getTtlMs()};

@@ -466,6 +466,8 @@ struct DecideRequest {
   expires @17 :UInt64;    # The wall time in milliseconds at which the TTL is meant to end, or 0.
   largeBytes @18 :UInt32; # The size of a large value, of which `value` is the part at `offset`; otherwise 0.
   offset @19 :UInt32;
+
+  isSave @20 :Bool;  # Since protocol 10. The erase of a session is no logout.
 }
 
 struct DecideAnswer {

@@ -62,7 +62,8 @@ gossip::CallRequest swap_request(Core& core, std::string_view key, const std::op
                                               .action = static_cast<Action>(change.kind),
                                               .seen = crdt::identify_entry(entry),
                                               .value = change.value,
-                                              .keeps_expiry = change.keeps_ttl},
+                                              .keeps_expiry = change.keeps_ttl,
+                                              .is_save = change.is_save},
                                              options);
   const bool copies_tags = change.kind == EntryChange::Kind::set && change.keeps_tags && entry != nullptr;
   if (change.kind == EntryChange::Kind::amend || copies_tags)

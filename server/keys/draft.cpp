@@ -97,7 +97,8 @@ void Draft::set_lifetime(Lifetime lifetime) {
   if (change_ == Change::none) change_ = Change::lifetime;
 }
 
-void Draft::erase() {
+void Draft::erase(bool is_save) {
+  is_save_ = is_save;
   change_ = Change::erased;
   type_ = Type::none;
   *total_bytes_ -= value_.size();

@@ -111,7 +111,8 @@ class Draft {
   void add(std::int64_t amount, std::int64_t sum);
   /// The key must exist.
   void set_lifetime(Lifetime lifetime);
-  void erase();
+  /// An erase that `is_save` does not log a session out.
+  void erase(bool is_save = false);
   /// Erases the key after another key has taken over its value and its expiry.
   void erase_renamed() {
     erase();
@@ -123,6 +124,7 @@ class Draft {
   [[nodiscard]] Change change() const { return is_pretended_ ? Change::none : change_; }
   [[nodiscard]] bool keeps_tags() const { return !has_new_tags_; }
   [[nodiscard]] bool is_add() const { return is_add_ && exists(); }
+  [[nodiscard]] bool is_save() const { return is_save_ && change() == Change::erased; }
   /// Returns whether the change is valid only if the key still has the entry that the command read
   /// (`seen()`). That is so if the change keeps a part of that entry, or relies on the key being absent.
   [[nodiscard]] bool depends_on_seen() const;
@@ -144,7 +146,7 @@ class Draft {
   bool has_new_tags_ = false;   // `tags_` replaces the tags of `seen_`.
   bool amends_absent_ = false;  // `amend` has created the key, as INCR and HSET do.
   std::int64_t added_ = 0;
-  bool is_pretended_ = false, is_renamed_ = false, is_add_ = false;
+  bool is_pretended_ = false, is_renamed_ = false, is_add_ = false, is_save_ = false;
   Ms pretended_expiry_{};
 };
 

@@ -83,7 +83,8 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
   EntryChange change{.kind = kind_of(draft.change()),
                      .keeps_ttl = draft.lifetime().kind == Lifetime::Kind::kept,
                      .keeps_tags = draft.keeps_tags(),
-                     .is_add = draft.is_add() && is_session(key)};
+                     .is_add = draft.is_add() && is_session(key),
+                     .is_save = draft.is_save()};
   if (change.kind == EntryChange::Kind::amend || change.kind == EntryChange::Kind::set)
     change.value = *draft.value(draft.type());
   AtomicOptions options = atomic_options_;

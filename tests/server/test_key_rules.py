@@ -1,6 +1,7 @@
 """database_keys and session_keys, for clients that only GET, SET and DEL."""
 import time
 
+import pytest
 from aged import AgedServers
 from rig import eventually
 from test_aged_region import settle
@@ -46,6 +47,16 @@ def test_a_lock_under_a_session_prefix_has_one_holder_right_after_its_release(wo
             own("DEL", "a", "s:lock")
             assert own(*take) in ("OK", 1)
             assert other("SET", "s:lock", "rival", "NX") is None and other("GET", "s:lock") == b"mine"
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_removing_the_last_field_is_no_logout(world, size):
+    clients = [server.connect() for server in world.start_region(size, "--session-keys", "s:")]
+    for remove in ["HDEL", "s:1", "cart"], ["EVAL", "redis.call('SET', 'a', 1) return redis.call('HDEL', 's:1', 'cart')", 0]:
+        for client in clients:
+            assert client("HSET", "s:1", "cart", 1) == 1 and client(*remove) == 1
+            assert [each("EXISTS", "s:1") for each in clients] == [0] * size
+    assert clients[0].pipeline([["DEL", "s:1"], ["HSET", "s:1", "cart", 1], ["EXISTS", "s:1"]]) == [0, 1, 0]
 
 
 def test_a_cut_of_an_aged_cluster_costs_only_the_rows_that_were_set_in_it(pytestconfig, tmp_path):

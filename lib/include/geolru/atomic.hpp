@@ -121,6 +121,8 @@ struct EntryChange {
   /// For `amend` and `set` of an absent key: the write is a `Cache::add`, which `Options::session_keys` never
   /// drops. A conflict then has no `Swapped::turn`.
   bool is_add = false;
+  /// For `erase` under `Options::session_keys`: the erase is no logout, so the key may be set again at once.
+  bool is_save = false;
 };
 
 /// The result of `Cache::swap`.
