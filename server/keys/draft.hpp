@@ -113,6 +113,13 @@ class Draft {
   void set_lifetime(Lifetime lifetime);
   /// An erase that `is_save` does not log a session out.
   void erase(bool is_save = false);
+  /// Makes the key look absent, without a change to commit. See `SeenKeys::hides`.
+  void hide() {
+    erase();
+    change_ = Change::none;
+    is_hidden_ = true;
+  }
+  [[nodiscard]] bool is_hidden() const { return is_hidden_ && change_ == Change::none; }
   /// Erases the key after another key has taken over its value and its expiry.
   void erase_renamed() {
     erase();
@@ -146,7 +153,7 @@ class Draft {
   bool has_new_tags_ = false;   // `tags_` replaces the tags of `seen_`.
   bool amends_absent_ = false;  // `amend` has created the key, as INCR and HSET do.
   std::int64_t added_ = 0;
-  bool is_pretended_ = false, is_renamed_ = false, is_add_ = false, is_save_ = false;
+  bool is_pretended_ = false, is_renamed_ = false, is_add_ = false, is_save_ = false, is_hidden_ = false;
   Ms pretended_expiry_{};
 };
 

@@ -24,8 +24,9 @@ class Drafts {
     if (const auto found = drafts_.find(key); found != drafts_.end()) return found->second;
     if (is_read && !fetches_.knows(key)) unfetched_.emplace_back(key);
     Draft& draft = insert(key, fetches_.entry(key));
-    if (const Expired* const expired =
-            seen_ == nullptr || draft.exists() ? nullptr : seen_->find_expired(key))
+    if (seen_ == nullptr) return draft;
+    if (seen_->hides(key)) draft.hide();
+    if (const Expired* const expired = draft.exists() ? nullptr : seen_->find_expired(key))
       draft.pretend(*expired);
     return draft;
   }

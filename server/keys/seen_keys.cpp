@@ -16,9 +16,10 @@ void SeenKeys::on_served() {
 
 void SeenKeys::note(std::string_view key, const Draft& draft) {
   // A command that only found the key absent does not end the memory of it.
-  if (!is_active() || (!draft.exists() && !draft.is_pretended() && draft.change() == Draft::Change::none))
-    return;
+  const bool is_miss = !draft.exists() && !draft.is_pretended() && draft.change() == Draft::Change::none;
+  if (!is_active() || (is_miss && !draft.is_hidden())) return;
   forget(key);
+  if (draft.is_hidden()) hidden_.emplace(key);
   const std::optional<Expiry> expiry = draft.expiry();
   if (!expiry || expiry->is_persistent || !remembers(expiry->left)) return;
   const std::string_view value = *draft.value(draft.type());
@@ -31,6 +32,7 @@ void SeenKeys::note(std::string_view key, const Draft& draft) {
 }
 
 void SeenKeys::forget(std::string_view key) {
+  if (const auto hidden = hidden_.find(key); hidden != hidden_.end()) hidden_.erase(hidden);
   const auto found = keys_.find(key);
   if (found == keys_.end()) return;
   bytes_ -= key.size() + found->second.state.value.size();

@@ -1,10 +1,12 @@
-// server/keys/seen_keys.hpp – remembers the keys that a running transaction has seen, in case they expire before
-// its end. Use it only on the event loop's thread.
+// server/keys/seen_keys.hpp – remembers how a running transaction sees the keys whose stored state may differ.
+// Use it only on the event loop's thread.
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "server/keys/draft.hpp"
 
@@ -13,6 +15,9 @@ namespace geolru::server {
 /// Redis lets no key expire inside a transaction, and rate limiters rely on that: after `SET k 0 EX 1 NX`, an
 /// INCR must not create a counter without a TTL. So once a key that the transaction has seen has expired, the
 /// commands that would keep its expiry run on its remembered state, and store nothing.
+///
+/// A transaction that erases a session and writes it again saves it, and is no logout. So that erase only hides
+/// the key from the transaction, and is made at the end if the key has not been written after all.
 class SeenKeys {
  public:
   /// Starts to remember. `slack` is how much earlier than this node a decider may see a key expire. At most
@@ -20,7 +25,10 @@ class SeenKeys {
   void begin(Ms slack, std::size_t bytes_max);
   /// Called when a request of the transaction has been served.
   void on_served();
-  void end() { *this = {}; }
+  using Keys = std::set<std::string, std::less<>>;
+  /// Returns the keys that are still hidden, which the caller must erase.
+  [[nodiscard]] Keys end() { return std::exchange(*this, {}).hidden_; }
+  [[nodiscard]] bool hides(std::string_view key) const { return hidden_.contains(key); }
   [[nodiscard]] bool is_active() const { return bytes_max_ != 0; }
 
   /// Notes the state in which a command has left a key.
@@ -49,6 +57,7 @@ class SeenKeys {
   };
 
   std::map<std::string, Seen, std::less<>> keys_;
+  Keys hidden_;
   std::size_t bytes_ = 0, bytes_max_ = 0;
   std::size_t request_ = 1;
   Ms slack_{}, request_began_{};

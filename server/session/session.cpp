@@ -19,6 +19,10 @@ constexpr RequestLimits unauthenticated_limits{.bytes = std::size_t{16} << 10, .
 
 bool is_erase(const Command& command) { return command.name == "del" || command.name == "unlink"; }
 
+bool may_store(const Command& command) {
+  return (command.has(Command::writes) || command.has(Command::runs_script)) && !is_erase(command);
+}
+
 /// Returns the error for a command that may not run, or an empty string.
 std::string why_refused(const Command* command, Arguments arguments, const Client& client) {
   if (command == nullptr) return why_unknown(arguments);
@@ -29,8 +33,7 @@ std::string why_refused(const Command* command, Arguments arguments, const Clien
     return "ERR Can't execute '" + std::string{command->name} +
            "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
   // The client may have repeated or replaced this write on another server. A late erase serves no wrong value.
-  if (client.has_given_up && (command->has(Command::writes) || command->has(Command::runs_script)) &&
-      command->keys.first != 0 && !is_erase(*command))
+  if (client.has_given_up && command->keys.first != 0 && may_store(*command))
     return "TRYAGAIN the client hung up while this server was stalled or cut off, so the write was not "
            "executed";
   return {};
@@ -144,7 +147,9 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     client.seen.on_served();
     if (is_queued && executing_.empty()) {
       client.overrides_caching = false;
-      client.seen.end();
+      last_writes_ = {};
+      for (const std::string& key : client.seen.end())
+        node_.keyspace.note_write(client, node_.cache.erase(key), key);
     }
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
     has_more_ = out.size() >= output_bytes_per_call || ((is_queued || !input_.empty()) && now >= until);
@@ -234,8 +239,9 @@ bool Session::dispatch(const Request& request, Buffer& out) {
     Reply{transaction->requests, client.protocol}.bulks(arguments);
     ++transaction->count;
     command->keys.for_each(arguments, [&, &queued = *transaction](std::string_view key) {
-      queued.repeats_key =
-          queued.repeats_key || !queued.key_hashes.insert(std::hash<std::string_view>{}(key)).second;
+      const auto [last_write, is_new] = queued.last_writes.try_emplace(std::hash<std::string_view>{}(key));
+      queued.repeats_key = queued.repeats_key || !is_new;
+      if (may_store(*command)) last_write->second = queued.requests.size();
     });
     reply.status("QUEUED");
   } else {
@@ -294,6 +300,10 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     command.handler(call);
     if (sets_aside_expired(drafts.all())) continue;
     const std::optional<std::string_view> key = decided_key(call);
+    for (auto& [each, draft] : drafts.all()) {
+      if (draft.change() != Draft::Change::erased || !is_saved_later(each, request)) continue;
+      key ? draft.erase(true) : draft.hide();  // An atomic erase cannot be put off.
+    }
     if (holds_back(drafts.all(), key.has_value())) {
       out.truncate(size_before);
       return false;
@@ -322,6 +332,14 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
       return false;
     }
   }
+}
+
+/// Returns true if the key is a session that the running transaction writes after this request.
+bool Session::is_saved_later(std::string_view key, const Request& request) const {
+  const auto last_write = last_writes_.find(std::hash<std::string_view>{}(client_key(key)));
+  return last_write != last_writes_.end() &&
+         last_write->second > transaction_bytes_ - executing_.size() + request.size &&
+         node_.keyspace.is_session(key);
 }
 
 /// Returns true if the command has erased an expired key or given it a new expiry. The command must then run
@@ -413,6 +431,8 @@ void Session::start_job(Job job) {
 
 void Session::execute_transaction() {
   executing_ = std::move(transaction->requests);
+  transaction_bytes_ = executing_.size();
+  if (transaction->repeats_key) last_writes_ = std::move(transaction->last_writes);
   stopwatch_.begin_transaction();
   if (transaction->repeats_key)
     client.seen.begin(2 * node_.settings.cache.max_drift, node_.settings.max_buffer_bytes);

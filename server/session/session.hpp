@@ -8,7 +8,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
-#include <unordered_set>
+#include <unordered_map>
 
 #include "server/node.hpp"
 #include "server/resp/buffer.hpp"
@@ -31,7 +31,8 @@ struct Command;
 struct Transaction {
   Buffer requests;
   std::size_t count = 0;
-  std::unordered_set<std::size_t> key_hashes;  ///< Of the keys so far, until one is named again.
+  /// For the hash of each key so far: where in `requests` its last write ends, or 0.
+  std::unordered_map<std::size_t, std::size_t> last_writes;
   bool repeats_key = false;
   bool has_failed = false;  ///< A command was rejected, so EXEC will be too.
 };
@@ -155,6 +156,7 @@ class Session {
   }
   [[nodiscard]] bool awaits_answer() const { return waits_.is_waiting() || has_job_; }
   [[nodiscard]] bool sets_aside_expired(const DraftsByKey& drafts);
+  [[nodiscard]] bool is_saved_later(std::string_view key, const Request& request) const;
   [[nodiscard]] bool may_release_lock(const Command& command, const Request& request) const;
   [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
   [[nodiscard]] bool holds_back(std::string_view key, KeyLocks::Access access);
@@ -187,7 +189,9 @@ class Session {
   std::function<void()> interrupt_;  // Ends the wait of `reply_later` early.
   Buffer late_reply_;                // Of a job, or from `reply_later`.
   Buffer executing_;                 // The requests of a transaction that EXEC has started.
-  Buffer invalidations_;             // And other messages to a subscriber.
+  std::unordered_map<std::size_t, std::size_t> last_writes_;  // Those of the running transaction.
+  std::size_t transaction_bytes_ = 0;                         // The size of `executing_` at its start.
+  Buffer invalidations_;                                      // And other messages to a subscriber.
   Overlap overlap_{node_, *this, waits_, fetches_, late_reply_};
   std::string violation_;
 };

@@ -120,7 +120,8 @@ std::size_t Session::serve_rewrites(std::string_view input) {
         !is_plain_key(arguments[1]))
       break;
     const std::string_view key = stored_key(arguments[1]);
-    if (client.seen.is_ending(key)) break;  // Only `run_when_gathered` can pretend that a key is still there.
+    // Only `run_when_gathered` can pretend that a key is there or gone, and tell a save from a logout.
+    if (client.seen.is_ending(key) || client.seen.hides(key) || is_saved_later(key, request)) break;
     constexpr auto access = KeyLocks::Access::proposal;
     if (end == 0 ? holds_back(key, access) : !node_.locks.allows(client.id, key, access)) break;
     if (!overlap_.add(*command, arguments, key)) break;

@@ -59,6 +59,25 @@ def test_removing_the_last_field_is_no_logout(world, size):
     assert clients[0].pipeline([["DEL", "s:1"], ["HSET", "s:1", "cart", 1], ["EXISTS", "s:1"]]) == [0, 1, 0]
 
 
+def transaction(client, *commands):
+    return client.pipeline([["MULTI"], *commands, ["EXEC"]])[-1]
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_an_erase_and_a_write_in_one_transaction_are_a_save(world, size):
+    for number, server in enumerate(world.start_region(size, "--session-keys", "s:")):
+        client, key = server.connect(), f"s:{number}"
+        replace = ["DEL", key], ["HGETALL", key], ["HSET", key, "new", 1], ["EXPIRE", key, 60]
+        assert transaction(client, *replace) == [0, [], 1, 1]
+        client("HSET", key, "old", 1)
+        assert transaction(client, *replace) == [1, [], 1, 1] and client("HKEYS", key) == [b"new"]
+        assert transaction(client, ["UNLINK", key], ["DEL", key], ["SET", key, 2]) == [1, 0, "OK"]
+        assert transaction(client, ["GETDEL", key], ["SET", key, 3]) == [b"2", "OK"] and client("GET", key) == b"3"
+        # These writes store nothing, so the erase is a logout after all.
+        assert transaction(client, ["DEL", key], ["SET", key, 4, "XX"], ["EXPIRE", key, 60]) == [1, None, 0]
+        assert transaction(client, *replace) == [0, [], 1, 0] and client("EXISTS", key) == 0
+
+
 def test_a_cut_of_an_aged_cluster_costs_only_the_rows_that_were_set_in_it(pytestconfig, tmp_path):
     flags = "--database-keys", "row:", "--session-keys", "s:", "--copies", 2, "--fetch-timeout", "20s"
     with AgedServers(pytestconfig.getoption("build"), tmp_path, flags=flags) as cluster:
@@ -72,6 +91,9 @@ def test_a_cut_of_an_aged_cluster_costs_only_the_rows_that_were_set_in_it(pytest
             near("DEL", *rows, *ended)
             time.sleep(PERIOD + 2)
             far.pipeline([["SET", key, "old"] for key in rows] + [["SET", key, "in"] for key in ended + kept])
+            transaction(far, ["DEL", ended[0]], ["HSET", ended[0], "cart", 1])
+            for command in ["HDEL", ended[0], "cart"], ["HSET", ended[0], "cart", 2]:
+                assert far(*command) == 1
             cluster.restart(cluster.regions[0][2], is_crash=True)
             with cluster.regions[1][2].frozen():
                 time.sleep(2)
