@@ -23,8 +23,16 @@ A second model shows how far the amendment that gives a counter its first TTL mu
   erase     it loses to an erase that is stamped two milliseconds after the value
   clock     a stream of new counters keeps the hybrid clock within 32 ms of the wall time
 
+A third model races a touch and a change of an old session, either of which may renew it. Its promises are:
+
+  save      the change beats a touch with the same TTL that is made up to 2 s later
+  logout    both lose to an erase that is 3 s younger than max_ttl / 16
+  spared    a change that needs no renewal loses to every erase, however late
+  any       the change also beats a touch with a longer TTL, and so does a change that keeps the expiry
+
 The exit status is 1 if some form keeps all promises, or if one is broken when the writer itself touches.
 It is also 1 unless the store's step keeps all promises, and each other step breaks the one listed for it.
+Each renewal must break exactly the promises that are listed for it. None keeps both `spared` and `any`.
 """
 import itertools
 import sys
@@ -43,6 +51,16 @@ FIRST_TTL_STEPS: dict[str, tuple[Step, set[str]]] = {
     "the step of any other touch": (lambda lead: 1, {"expires"}),
     "a fixed millisecond": (lambda lead: TICKS_PER_MS, {"clock"}),
     "twice the store's step": (lambda lead: 2 * TICKS_PER_MS // (1 + min(lead, LEAD_MS_MAX)) ** 2, {"erase"}),
+}
+
+MAX_TTL, LEAD = 86_400, 3
+MARGIN = MAX_TTL // 16
+# Each maps the time that a change needs for its TTL, and the limit for a touch, to the time of the change.
+Renewal = Callable[[int, int], int]
+RENEWALS: dict[str, tuple[Renewal, set[str]]] = {
+    "the store's renewal": (lambda needed, limit: min(needed, limit) + LEAD, {"any"}),
+    "the renewal of a touch": (min, {"save", "any"}),
+    "the furthest renewal": (lambda needed, limit: limit + LEAD, {"spared"}),
 }
 
 
@@ -144,6 +162,24 @@ def broken_by_first_ttl(step: Step) -> set[str]:
     return result
 
 
+def broken_by_renewal(renewal: Renewal) -> set[str]:
+    """Times are in seconds, and the session was written at 0. Of equal times, a change beats a touch."""
+    result = set()
+    ttls = (1_800, MAX_TTL // 2, MAX_TTL)
+    every = itertools.product(range(0, MAX_TTL, 900), (None, *ttls), ttls, (-2, 0, 2))
+    for now, ttl, touch_ttl, later in every:
+        needed = -MAX_TTL if ttl is None else now + ttl - MAX_TTL
+        change = max(0, renewal(needed, now - MARGIN))
+        touch = max(0, min(now + later + touch_ttl - MAX_TTL, now + later - MARGIN))
+        if touch > change:
+            result.add("save" if ttl == touch_ttl else "any")
+        if max(change, touch) > max(0, now - MARGIN + LEAD):
+            result.add("logout")
+        if needed < -LEAD and change > 0:
+            result.add("spared")
+    return result
+
+
 def main() -> int:
     failed = False
     for form in FORMS:
@@ -160,6 +196,10 @@ def main() -> int:
     for name, (step, expected) in FIRST_TTL_STEPS.items():
         found = broken_by_first_ttl(step)
         print(f"a first TTL with {name} breaks: {', '.join(sorted(found)) or 'nothing'}")
+        failed = failed or found != expected
+    for name, (renewal, expected) in RENEWALS.items():
+        found = broken_by_renewal(renewal)
+        print(f"a change with {name} breaks: {', '.join(sorted(found)) or 'nothing'}")
         failed = failed or found != expected
     return int(failed or bool(own))
 
