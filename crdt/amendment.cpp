@@ -9,6 +9,8 @@ namespace {
 
 /// A change goes this many ticks further than a touch, so that a concurrent touch loses to it.
 constexpr std::uint64_t change_step = 16;
+/// For the same reason, a change that sets a TTL is renewed this much further than a touch.
+constexpr Ms change_lead{3'000};
 constexpr std::uint64_t ticks_per_ms = 1 << 16;
 
 /// Returns the step, in hybrid clock ticks, by which an entry's version `held` rises when the entry first
@@ -42,11 +44,13 @@ Hlc time_after(const Meta& held, const Attributes& attributes, bool changes_valu
 
 /// Returns the version time up to which the amendment is renewed, so that it reaches `needed` if possible.
 Hlc renewed_time(Hlc as_of, WallMs needed, const AmendmentWish& wish, const AmendmentRules& rules) {
-  if (wish.renewal == Renewal::none || needed <= as_of.ms()) return as_of;
+  if (wish.renewal == Renewal::none) return as_of;
   const Ms margin = rules.max_ttl / (wish.renewal == Renewal::full ? 16 : 2);
+  const Ms lead = wish.changes_value && wish.ttl ? std::min(change_lead, margin / 4) : Ms{0};
+  if (needed + lead <= as_of.ms()) return as_of;
   // A renewal beats concurrent amendments, so one that nobody asked for is made seldom.
   if (!wish.ttl && as_of.ms() >= rules.now - margin * 3 / 2) return as_of;
-  return std::max(as_of, Hlc::at(std::min(needed, rules.now - margin), 1));
+  return std::max(as_of, Hlc::at(std::min(needed, rules.now - margin) + lead, 1));
 }
 
 /// Plans an entry whose times count from `from`, and which keeps `options`, the attributes of `held`.
