@@ -178,7 +178,8 @@ void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const
   for (const crdt::Outgoing& record : records) {
     if (!record.block || !crdt::is_large(*record.block)) continue;
     link.activity.on_chunks_expected(now.steady);
-    if (record.meta.stamp.origin == store_.self()) last_large_ = std::max(last_large_, record.meta.stamp.hlc);
+    if (record.meta.stamp.origin == store_.self()) large_.emplace(record.meta.stamp.hlc, record.meta.hash);
+    if (large_.size() > limits::transfers_waiting_max) large_.erase(large_.begin());
   }
   // Loaded values can be loaded again, and no confirmation waits for them alone.
   outbox_.send(link, frame, std::ranges::all_of(records, &crdt::Outgoing::is_loaded_here));

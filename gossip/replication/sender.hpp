@@ -68,7 +68,9 @@ class Sender : Component {
   /// Sets a timer for the time at which the peer's clock will accept the first held-back record.
   void await_held(Now now, const Link& link);
   /// Returns the stamp of this node's latest write with a large value that it has sent to any peer, or zero.
-  [[nodiscard]] Hlc last_large() const { return last_large_; }
+  [[nodiscard]] Hlc last_large() const { return large_.empty() ? Hlc{} : large_.rbegin()->first; }
+  /// Returns the keys of the latest such writes, by their stamps.
+  [[nodiscard]] const std::map<Hlc, crdt::KeyHash>& large_writes() const { return large_; }
   void forget(Link& link) {
     abandon_scan(link);
     proxy_.rewind(link);
@@ -192,7 +194,7 @@ class Sender : Component {
   Watermarks& watermarks_;
   const Transfers& transfers_;
   ProxyReplays proxy_;
-  Hlc last_large_;
+  std::map<Hlc, crdt::KeyHash> large_;
   Round round_;
   std::vector<Batch> batches_;        // Encoded during the current pump_all(), for reuse by other links.
   std::vector<std::uint64_t> heads_;  // The head of each change ring when pump_all() began.

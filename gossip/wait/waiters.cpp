@@ -33,7 +33,7 @@ std::optional<bool> Waiters::begin(Now now, Asker asker, const Wait& wait) {
     // A caller that polls without waiting would otherwise never cause the report that it needs.
     if (!*result && question.goal == Goal::acknowledged && may_lack_value(wait.write))
       ask(question, wait.write.hlc);
-    return question.goal == Goal::confirmed ? await_followers(asker, *result) : result;
+    return question.goal == Goal::confirmed ? await_copy(now, asker, wait.write.hlc, *result) : result;
   }
   return add(question, wait.write.hlc, {asker.id, now.steady + timeout}) ? std::nullopt
                                                                          : std::optional{false};
@@ -48,6 +48,35 @@ void Waiters::await_writer(Now now, CallId id, const Link& writer) {
   timers_.now(Timer::waiters);
 }
 
+/// Runs the second step of confirming a write. It has a queue of its own, so that it delays no other write.
+std::optional<bool> Waiters::await_copy(Now now, Asker asker, Hlc write, bool is_everywhere) {
+  if (!lacks_copy(write, asker.link)) return await_followers(asker, is_everywhere);
+  const Question question{.goal = Goal::copied, .link = asker.link, .has_skipped = !is_everywhere};
+  if (add(question, write, {asker.id, now.steady + call_timeout(options_.fetch_timeout)}))
+    return std::nullopt;
+  return await_followers(asker, false);
+}
+
+/// Returns true while a neighbour that would keep the write's large value is pulling it, and none has it.
+bool Waiters::lacks_copy(Hlc write, LinkId asker) const {
+  const auto& large = replication_.sender.large_writes();
+  const auto written = large.find(write);
+  if (written == large.end() || options_.copies < 2) return false;
+  const auto& owners = cluster_.ownership.owners();
+  bool is_pulled = false;
+  for (const auto& [origin, link] : links_.established()) {
+    // A neighbour without the record was skipped, and is not awaited again.
+    if (!link->is_near() || (link->id != asker && link->progress.watermarks().find(store_.self()) < write))
+      continue;
+    if (owners && cluster_.ownership.is_full() &&
+        std::ranges::count(owners->ranked(written->second, options_.copies), origin) == 0)
+      continue;
+    if (received_by(*link) >= write) return false;
+    is_pulled = true;
+  }
+  return is_pulled;
+}
+
 std::optional<bool> Waiters::await_followers(Asker asker, bool is_everywhere) {
   const Question question{.goal = Goal::noticed, .link = asker.link, .has_skipped = !is_everywhere};
   if (const auto result = result_of({}, question, Hlc{barrier_.epoch()}, false)) return result;
@@ -58,7 +87,7 @@ std::optional<bool> Waiters::await_followers(Asker asker, bool is_everywhere) {
 
 bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
   const bool asks_nobody = question.goal == Goal::delegated || question.goal == Goal::noticed;
-  const bool confirms = question.goal == Goal::confirmed || asks_nobody;
+  const bool confirms = question.goal == Goal::confirmed || question.goal == Goal::copied || asks_nobody;
   if (size_ >= (confirms ? waiters_max : waiters_max / 2)) return false;
   // update() asks the peers later, when the timer fires, so all waits added until then share one request.
   const SteadyMs ask_at = asks_nobody ? SteadyMs::max() : SteadyMs{};
@@ -76,6 +105,8 @@ std::optional<bool> Waiters::result_of(Now now, const Question& question, Hlc wr
   if (question.link != LinkId{} && links_.find(question.link) == nullptr) return false;
   if (question.goal == Goal::confirmed)
     return confirmations_.result_of(now, write, question.link, is_overdue);
+  if (question.goal == Goal::copied && !lacks_copy(write, question.link)) return !question.has_skipped;
+  if (question.goal == Goal::copied && is_overdue && !question.has_skipped) ++stats_.confirmations_skipped;
   if (question.goal == Goal::noticed && write.raw <= barrier_.settled()) {
     if (!question.has_skipped && barrier_.skips_follower()) ++stats_.confirmations_skipped;
     return !question.has_skipped && !barrier_.skips_follower();
@@ -112,9 +143,8 @@ void Waiters::update(Now now) {
     }
     if (now.steady >= queue.ask_at) {
       ask(question, queue.waiters.rbegin()->first);
-      // Only the goals `confirmed`, `acknowledged` and `applied` repeat their request. When this node waits
-      // on behalf of a neighbour, that neighbour repeats its own request instead.
-      queue.ask_at = question.goal > Goal::applied
+      // When this node waits on behalf of a neighbour, that neighbour repeats its own request instead.
+      queue.ask_at = question.goal > Goal::copied
                          ? SteadyMs::max()
                          : now.steady + (question.goal == Goal::confirmed ? confirmation_retry : wait_retry);
     }
@@ -135,7 +165,11 @@ void Waiters::review(Now now, const Question& question, Queue& queue) {
     const bool is_overdue = now.steady >= waiter.give_up_at;
     if (const auto result =
             is_front || is_overdue ? result_of(now, question, write, is_overdue) : std::nullopt) {
-      end(question, waiter.id, *result);
+      if (question.goal != Goal::confirmed) {
+        end(question, waiter.id, *result);
+      } else if (const auto copied = await_copy(now, {question.link, waiter.id}, write, *result)) {
+        end({.goal = Goal::noticed, .link = question.link}, waiter.id, *copied);
+      }
       each = queue.waiters.erase(each);
       --size_;
       continue;
@@ -153,7 +187,7 @@ void Waiters::review(Now now, const Question& question, Queue& queue) {
 
 void Waiters::end(const Question& question, CallId id, bool result) {
   const Asker asker{question.goal == Goal::delegated ? LinkId{} : question.link, id};
-  if (question.goal == Goal::confirmed || question.goal == Goal::delegated) {
+  if (question.goal == Goal::copied || question.goal == Goal::delegated) {
     if (const auto noticed = await_followers(asker, result))
       end({.goal = Goal::noticed, .link = asker.link}, id, *noticed);
     return;

@@ -69,6 +69,7 @@ class Waiters : Component {
     confirmed,
     acknowledged,
     applied,
+    copied,     // A neighbour must have the large value of a write that is otherwise confirmed.
     delegated,  // A neighbour must confirm its own write. The queue's keys are call ids, not stamps.
     noticed,    // This node's followers must apply invalidations. The queue's keys are Barrier epochs.
     relayed,    // A neighbour waits for the watermark of a writer whose stream this node relays.
@@ -81,7 +82,7 @@ class Waiters : Component {
     // neighbour that made the write.
     LinkId link{};
     Acknowledged wanted = {};
-    bool has_skipped = false;  // With Goal::noticed: true if the confirmation has skipped a neighbour.
+    bool has_skipped = false;  // An earlier step of the confirmation has skipped a neighbour.
     friend auto operator<=>(const Question&, const Question&) = default;
   };
   struct Waiter {
@@ -106,6 +107,8 @@ class Waiters : Component {
 
   bool add(const Question& question, Hlc write, const Waiter& waiter);
   [[nodiscard]] std::optional<bool> result_of(Now now, const Question& question, Hlc write, bool is_overdue);
+  [[nodiscard]] std::optional<bool> await_copy(Now now, Asker asker, Hlc write, bool is_everywhere);
+  [[nodiscard]] bool lacks_copy(Hlc write, LinkId asker) const;
   void review(Now now, const Question& question, Queue& queue);
   [[nodiscard]] Hlc received_by(const Link& link) const;
   [[nodiscard]] bool may_lack_value(const Stamp& write) const;

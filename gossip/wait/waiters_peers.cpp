@@ -20,8 +20,10 @@ bool speaks_reports(const Link& link) {
 
 void Waiters::ask(const Question& question, Hlc write) {
   Link* const writer = links_.with(question.writer);
-  if (question.goal == Goal::confirmed) {
-    round_.of_neighbours = std::max(round_.of_neighbours, write);
+  if (question.goal == Goal::confirmed || question.goal == Goal::copied) {
+    // A neighbour that is pulling a value has already acknowledged its write.
+    round_.of_neighbours =
+        std::max(round_.of_neighbours, question.goal == Goal::copied ? Hlc{~std::uint64_t{0}} : write);
   } else if (question.goal == Goal::applied || question.goal == Goal::relayed) {
     request_watermark({write, question.writer});
   } else if (writer != nullptr && speaks_reports(*writer)) {

@@ -26,7 +26,9 @@ class FollowerRole final : public Role {
         gossip::CallRequest request =
             core_.set_request(entries.front().first, entries.front().second, options);
         bytes += entries.front().second.size();
-        request.terms.confirms = core_.confirms_writes && entries.size() == 1;
+        request.terms.confirms =
+            core_.confirms_writes &&
+            (entries.size() == 1 || entries.front().second.size() > crdt::limits::whole_value_bytes_max);
         request.terms.is_followed =
             entries.size() > 1 && sets.size() + 1 < sets_at_once && bytes < bytes_at_once;
         if (!sets.emplace_back(core_, request, gossip::errand::Set{}).poll(sleeper)) sets.pop_back();

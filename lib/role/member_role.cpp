@@ -151,6 +151,7 @@ class MemberRole final : public Role {
   template <typename KeyOf, typename BytesOf, typename Write>
   crdt::Stamp write_many(std::size_t count, KeyOf key_of, BytesOf bytes_of, Write write) {
     crdt::Written last;
+    std::vector<crdt::Stamp> large;  // Only the confirmation of such a write itself waits for its value.
     for (std::size_t i = 0; i < count;) {
       const std::size_t begin = i;
       std::size_t end = i, bytes = 0;
@@ -163,6 +164,7 @@ class MemberRole final : public Role {
       try {
         for (last.wake = false; i < end; ++i) {
           const crdt::Written written = write(i, next[i - begin], wall);
+          if (bytes_of(i) > crdt::limits::whole_value_bytes_max) large.push_back(written.stamp);
           last = {.stamp = written.stamp, .wake = last.wake || written.wake};
         }
       } catch (...) {
@@ -171,6 +173,7 @@ class MemberRole final : public Role {
       }
       wrote(last);
     }
+    for (const crdt::Stamp& each : large) confirmed(each);
     return confirmed(last.stamp);
   }
 

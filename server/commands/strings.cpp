@@ -1,4 +1,5 @@
 // server/commands/strings.cpp – the commands that read and write values.
+#include <algorithm>
 #include <array>
 
 #include "server/commands/table.hpp"
@@ -173,7 +174,8 @@ void replace_all(Call& call) {
 void mset(Call& call) {
   check_pairs(call);
   call.reply.ok();
-  if (call.is_scripted) return replace_all(call);
+  const auto is_large = [](std::string_view word) { return word.size() > small_bytes_max; };
+  if (call.is_scripted || std::ranges::any_of(call.arguments, is_large)) return replace_all(call);
   // One call of the cache is faster than drafts, and copies no value.
   std::vector<Entry> entries;
   entries.reserve(call.keys.size());
@@ -192,8 +194,7 @@ void msetnx(Call& call) {
   call.reply.integer(1);
 }
 
-// These limits are far below those at which a write fails. Other requests take the general path.
-constexpr std::size_t plain_bytes_max = std::size_t{1} << 20;
+// This limit is far below the one at which a write fails. Other requests take the general path.
 constexpr std::int64_t plain_time_max = std::int64_t{1} << 40;
 
 std::optional<Lifetime> plain_lifetime(const TimeOption* time, std::string_view argument) {
@@ -207,7 +208,7 @@ std::optional<Lifetime> plain_lifetime(const TimeOption* time, std::string_view 
 std::optional<Lifetime> as_plain_set(const Request& request, std::vector<Entry>& entries) {
   const auto& words = request.arguments;
   const auto is_plain = [&](std::size_t key, std::size_t value) {
-    return is_plain_key(words[key]) && words[value].size() <= plain_bytes_max;
+    return is_plain_key(words[key]) && words[value].size() <= small_bytes_max;
   };
   if (words.size() >= 3 && words.size() % 2 == 1 && is_word(words[0], "mset")) {
     for (std::size_t i = 1; i < words.size(); i += 2)

@@ -63,6 +63,8 @@ enum class Type : std::uint8_t { none, string, hash };
 }
 
 inline constexpr std::size_t key_bytes_max = std::size_t{32} << 10;
+/// A longer value is large: it travels apart from its write.
+inline constexpr std::size_t small_bytes_max = std::size_t{256} << 10;
 inline constexpr std::size_t value_bytes_max = std::size_t{8} << 20;
 
 /// The last state of a key that has expired during a transaction. See SeenKeys.
@@ -130,6 +132,7 @@ class Draft {
 
   [[nodiscard]] Change change() const { return is_pretended_ ? Change::none : change_; }
   [[nodiscard]] bool keeps_tags() const { return !has_new_tags_; }
+  [[nodiscard]] bool is_large() const { return value_.size() > small_bytes_max; }
   [[nodiscard]] bool is_add() const { return is_add_ && exists(); }
   [[nodiscard]] bool is_save() const { return is_save_ && change() == Change::erased; }
   /// Returns whether the change is valid only if the key still has the entry that the command read

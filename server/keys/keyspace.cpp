@@ -67,7 +67,7 @@ void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) 
   if (draft.change() == Draft::Change::none) return;
   if (draft.change() == Draft::Change::erased) return note_write(writer, cache_.erase(key), key);
   auto [change, options] = swap_for(key, draft);
-  note_write(writer, cache_.set(key, change.value, options.set), key);
+  note_write(writer, cache_.set(key, change.value, options.set), key, false, draft.is_large());
   // `set` takes only a TTL, which counts from the write's stamp. If the client gave an absolute expiry, the
   // stored expiry may therefore be about 1 ms off. The swap below corrects the expiry.
   const std::optional<FetchedEntry> written = change.expires ? cache_.peek(key) : std::nullopt;
@@ -75,11 +75,10 @@ void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) 
   options.alone = true;
   options.set.reach = Reach::region;
   options.timeout = Ms{1};
-  note_token(writer, cache_.swap(key, written, change, options).token);
+  note_token(writer, cache_.swap(key, written, change, options).token, false, draft.is_large());
 }
 
 std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, const Draft& draft) const {
-  constexpr std::size_t small_bytes_max = std::size_t{256} << 10;
   EntryChange change{.kind = kind_of(draft.change()),
                      .keeps_ttl = draft.lifetime().kind == Lifetime::Kind::kept,
                      .keeps_tags = draft.keeps_tags(),
@@ -134,14 +133,15 @@ SetOptions Keyspace::options_for(unsigned database, Lifetime lifetime, std::vect
   return options;
 }
 
-void Keyspace::note_token(Client& writer, WriteToken token, bool is_confirmed) const {
+void Keyspace::note_token(Client& writer, WriteToken token, bool is_confirmed, bool is_large) const {
   if (std::exchange(writer.has_waited, false)) writer.writes.clear();
   writer.writes.add(token);
-  if (confirms_writes_ && !is_confirmed) writer.unconfirmed_writes.add(token);
+  if (confirms_writes_ && !is_confirmed) writer.unconfirmed_writes.add(token, is_large);
 }
 
-void Keyspace::note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed) {
-  note_token(writer, token, is_confirmed);
+void Keyspace::note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed,
+                          bool is_large) {
+  note_token(writer, token, is_confirmed, is_large);
   if (tracking_.is_active()) tracking_.on_write(key, writer);
 }
 

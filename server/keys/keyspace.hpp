@@ -46,9 +46,10 @@ class Keyspace {
   [[nodiscard]] AtomicOptions atomic_options() const { return atomic_options_; }
   /// Records a write for the client's next WAIT. If the setting `confirm_writes` is on, also delays the
   /// client's reply until the neighbours have applied the write. Pass `is_confirmed` to skip that delay.
-  void note_token(Client& writer, WriteToken token, bool is_confirmed = false) const;
+  void note_token(Client& writer, WriteToken token, bool is_confirmed = false, bool is_large = false) const;
   /// Called when a decider has written a key for the client.
-  void note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed = false);
+  void note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed = false,
+                  bool is_large = false);
 
   /// Sets strings without reading them. `lifetime` must be neither over nor kept.
   void set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime);

@@ -12,9 +12,11 @@ namespace geolru::server {
 /// A client's atomic commands are written by their deciders, and a token covers only its own node's writes.
 class WriteSet {
  public:
-  void add(WriteToken token) {
+  /// The token of a large value stays beside later ones, because only its own confirmation awaits the value.
+  void add(WriteToken token, bool is_large = false) {
     constexpr std::size_t writers_max = 64;
     if (token == WriteToken{}) return;
+    if (is_large) large_.push_back(token);
     const auto same =
         std::ranges::find_if(tokens_, [&](WriteToken each) { return each.has_same_writer(token); });
     if (same != tokens_.end()) {
@@ -25,11 +27,15 @@ class WriteSet {
     tokens_.push_back(token);
   }
 
-  void clear() { tokens_.clear(); }
+  void clear() {
+    tokens_.clear();
+    large_.clear();
+  }
+  [[nodiscard]] const std::vector<WriteToken>& large() const { return large_; }
   [[nodiscard]] const std::vector<WriteToken>& tokens() const { return tokens_; }
 
  private:
-  std::vector<WriteToken> tokens_;
+  std::vector<WriteToken> tokens_, large_;
 };
 
 }  // namespace geolru::server

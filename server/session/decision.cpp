@@ -69,7 +69,8 @@ void Decision::on_answer(Swapped answer) {
   take_answer([this, &proposal = pending_->proposal, &decided = pending_->answer] {
     if (decided.outcome != Decided::Outcome::written) return;
     if (decided.token != WriteToken{})
-      node_.keyspace.note_write(client_, decided.token, proposal.key, confirms_at_once(proposal));
+      node_.keyspace.note_write(client_, decided.token, proposal.key, confirms_at_once(proposal),
+                                proposal.drafts.at(proposal.key).is_large());
     for (const auto& [key, draft] : proposal.drafts) {
       if (key == proposal.key) continue;
       node_.keyspace.needs_decider(key, draft) ? write_further(key, draft.seen(), 0)
@@ -99,9 +100,9 @@ void Decision::write_further(const std::string& key, const std::optional<Fetched
 }
 
 void Decision::on_further_answer(const std::string& key, const Swapped& answer) {
-  if (answer.outcome == Decided::Outcome::written)
-    return node_.keyspace.note_write(client_, answer.token, key);
   const DraftsByKey& drafts = pending_->proposal.drafts;
+  if (answer.outcome == Decided::Outcome::written)
+    return node_.keyspace.note_write(client_, answer.token, key, false, drafts.at(key).is_large());
   if (answer.outcome != Decided::Outcome::declined || ++conflicts_ >= conflicts_max * drafts.size())
     throw CommandError{
         "ERR the first key was written, but the value of another changes too often or has not arrived"};

@@ -160,7 +160,8 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
   check_outcome(answer.outcome);
   if (answer.outcome == Decided::Outcome::written) {
     if (answer.token != WriteToken{})
-      node_.keyspace.note_write(session_.client, answer.token, key, confirms_at_once_);
+      node_.keyspace.note_write(session_.client, answer.token, key, confirms_at_once_,
+                                lane.draft->is_large());
     session_.client.seen.note(key, *lane.draft);
     return end(entry);
   }

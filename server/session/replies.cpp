@@ -20,11 +20,13 @@ void Replies::close_mark() {
 
 void Replies::begin_round(std::size_t end) {
   Round& round = rounds_.emplace_back(Round{end});
-  for (const WriteToken token : writes_.tokens()) {
+  const auto confirm = [&](WriteToken token) {
     ++round.awaited;
     waits_.start<bool>([&](auto done) { node_.cache.confirm_async(token, std::move(done)); },
                        [&round](bool) { --round.awaited; });
-  }
+  };
+  std::ranges::for_each(writes_.tokens(), confirm);
+  std::ranges::for_each(writes_.large(), confirm);
   writes_.clear();
 }
 
