@@ -16,7 +16,8 @@ Fields fields_of(Call& call) { return Fields{call.draft().value(Type::hash).valu
 
 void store_fields(Call& call, const Fields& fields) {
   std::string encoded = fields.encode();
-  if (call.draft().exists()) call.node.hash_rewrites.add(call.keys[0], encoded.size(), call.node.now);
+  if (call.draft().exists())
+    call.node.hash_rewrites.add(call.node.keyspace, call.keys[0], encoded.size(), call.node.now);
   encoded.empty() ? call.draft().erase(true) : call.draft().amend(Type::hash, std::move(encoded));
 }
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/keys/databases.hpp"
+#include "server/keys/keyspace.hpp"
 #include "server/log.hpp"
 
 namespace geolru::server {
@@ -16,7 +16,7 @@ namespace geolru::server {
 class HashRewrites {
  public:
   /// Called when a command changes an existing hash, which then has `bytes`. `now` is the event loop's clock.
-  void add(std::string_view key, std::size_t bytes, std::chrono::milliseconds now) {
+  void add(const Keyspace& keyspace, std::string_view key, std::size_t bytes, std::chrono::milliseconds now) {
     const std::size_t hash = std::hash<std::string_view>{}(key);
     Row& row = rows_.at(hash % rows_.size());
     // Of two keys in one row, the one with more bytes stays, so no key is blamed for the other's writes.
@@ -29,9 +29,8 @@ class HashRewrites {
     row.bytes += bytes;
     if (row.bytes <= bytes_per_second_max || now < quiet_until_) return;
     quiet_until_ = now + std::chrono::minutes{1};
-    log(LogLevel::warning, "the rewrites of the hash " + in_quotes(client_key(key)) + " in database " +
-                               std::to_string(database_of(key)) +
-                               " send more than 1 MB a second, because each " + "change replicates all its " +
+    log(LogLevel::warning, "the rewrites of the hash " + keyspace.name_to_log(key) +
+                               " send more than 1 MB a second, because each change replicates all its " +
                                std::to_string(bytes) +
                                " bytes; store its fields as keys, or keep it in a Redis of its own");
   }

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "server/keys/databases.hpp"
+#include "server/log.hpp"
 
 namespace geolru::server {
 
@@ -53,6 +54,13 @@ void Keyspace::check_keys(const DraftsByKey& drafts) {
 
 bool Keyspace::is_session(std::string_view key) const {
   return longest_match(options_.session_keys, key) > longest_match(options_.database_keys, key);
+}
+
+std::string Keyspace::name_to_log(std::string_view key) const {
+  const std::ptrdiff_t listed = longest_match(options_.session_keys, key);
+  const std::string name =
+      in_quotes(client_key(listed < 0 ? key : key.substr(0, static_cast<std::size_t>(listed))));
+  return (listed < 0 ? "" : "with the prefix ") + name + " in database " + std::to_string(database_of(key));
 }
 
 void Keyspace::require_sessions(std::span<const std::string_view> keys) const {

@@ -33,6 +33,8 @@ class Keyspace {
   /// Throws TRYAGAIN if one of the keys is a withheld session, because a miss would log its user out.
   void require_sessions(std::span<const std::string_view> keys) const;
   [[nodiscard]] bool is_session(std::string_view key) const;
+  /// Returns the words for a key in the log. A listed key's id may be a secret, so only its prefix appears.
+  [[nodiscard]] std::string name_to_log(std::string_view key) const;
   /// Returns false if `commit` can write the draft.
   [[nodiscard]] bool needs_decider(std::string_view key, const Draft& draft) const {
     return draft.depends_on_seen() || ((draft.is_add() || draft.is_save()) && is_session(key));
