@@ -20,6 +20,18 @@ std::uint64_t memory_needed_for(std::uint64_t capacity_bytes, std::uint64_t rese
   return capacity + capacity / 5 + std::min(reserve_bytes, unlimited_from) + 64 * bytes_per_mib;
 }
 
+/// Returns whether an item of a list of keys has the signs of a pattern, of quotes, or of a database in capitals.
+bool looks_mistyped(std::string_view item) {
+  constexpr std::string_view signs[] = {"^",   "%",   "?",      "\\",     ".*",     ".+",
+                                        "[0-", "[a-", "\u2018", "\u2019", "\u201c", "\u201d"};
+  const std::size_t slash = item.find_first_not_of("0123456789", 2);
+  const bool names_database =
+      slash > 2 && slash < item.size() && item[slash] == '/' && text::lower(item).starts_with("db");
+  return item.size() > 2 &&
+         (item.find_first_of(" *;\"'") < item.size() - 1 || (names_database && !item.starts_with("db")) ||
+          std::ranges::any_of(signs, [&](std::string_view sign) { return item.find(sign) != item.npos; }));
+}
+
 }  // namespace
 
 // Paths are plain strings, because std::filesystem::path of libstdc++ 12 crashes after a failed allocation.
@@ -71,9 +83,10 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
     if (options.follow && !items->empty())
       lines.push_back(std::string{name} + " is set on a follower, but only the lists of its member count");
     for (const std::string& item : *items) {
-      if (item.size() > 2 && item.find_first_of(" *;\"'") < item.size() - 1)
+      if (looks_mistyped(item))
         lines.push_back(name + (" has " + text::quote(item)) +
-                        ", which is one literal prefix and no pattern; commas separate the items");
+                        ", which is one literal prefix and no pattern, so it may match no key; write it "
+                        "without quotes or wildcards, a database as db0/, and commas between the items");
     }
   }
   return lines;

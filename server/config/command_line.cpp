@@ -98,6 +98,11 @@ class ConfigFile {
         std::vector<std::string> values;
         if (const toml::array* list = node.as_array()) {
           for (const toml::node& each : *list) values.push_back(text_of(each, name));
+          // A list of prefixes may be given in brackets. These keep the items' own from being taken for them.
+          if (name.ends_with("_keys") && !values.empty()) {
+            values.front().insert(0, "[");
+            values.back() += ']';
+          }
         } else {
           values.push_back(text_of(node, name));
         }

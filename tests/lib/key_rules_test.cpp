@@ -92,6 +92,10 @@ TEST_CASE("rules: lists that cannot be meant are refused or reported", "[rules]"
   const auto warnings = [](const Options& options) { return start_warnings(options, 1 << 20, std::nullopt); };
   CHECK(warnings({.database_keys = {"*", "row:*"}}).empty());
   CHECK_THAT(warnings({.session_keys = {"*:session"}}).at(0), ContainsSubstring("no pattern"));
+  for (const char* item :
+       {"^session:", "session:.*", "session:%", "DB0/session:", "\u201csession:\u201d", "s:[0-9]"})
+    CHECK_THAT(warnings({.session_keys = {item}}).at(0), ContainsSubstring("no pattern"));
+  CHECK(warnings({.session_keys = {"[s]", ":1:django.contrib.sessions.cache", "DBA/", "session:*"}}).empty());
   CHECK_THAT(warnings({.database_keys = {"a: b:"}}).at(0), ContainsSubstring("commas"));
   CHECK_THAT(warnings({.follow = true, .session_keys = {"s"}}).at(0), ContainsSubstring("of its member"));
 }
