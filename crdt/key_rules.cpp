@@ -25,20 +25,49 @@ Amendment backdated(Hlc as_of, Ms lifetime, const EntryPlan& wish, WallMs now) {
 
 }  // namespace
 
+bool KeyRules::add(const std::string& prefix, KeyRule rule) {
+  if (std::ranges::count(items_, Item{prefix, rule}) != 0) return true;
+  Row inherited = find(prefix) != nullptr ? *find(prefix) : Row{};
+  if (rule != KeyRule::none && inherited.rule != KeyRule::none && inherited.rule_from == prefix.size())
+    return false;
+  inherited.number = rows_.size();
+  for (auto each = rows_.emplace(prefix, inherited).first;
+       each != rows_.end() && each->first.starts_with(prefix); ++each) {
+    Row& row = each->second;
+    if (rule == KeyRule::none) {
+      row.is_kept = true;
+    } else if (row.rule_from <= prefix.size()) {
+      row.rule = rule;
+      row.rule_from = prefix.size();
+    }
+  }
+  items_.emplace_back(prefix, rule);
+  (rule == KeyRule::none ? keeps_any_ : has_rules_) = true;
+  return true;
+}
+
+/// The library's own counters and dogpile's locks have no rule, even if a list names all keys.
+KeyRule KeyRules::of(std::string_view key) const {
+  const Row* const row = has_rules_ ? find(key) : nullptr;
+  return row == nullptr || is_counter_cell(key) || key.starts_with("geolru.dogpile.lock:") ? KeyRule::none
+                                                                                           : row->rule;
+}
+
 /// The longest match is also a prefix of the last item that is not above the key. So each round either finds
 /// it, or shortens the key to what the two have in common.
-KeyRule KeyRules::find(std::string_view key) const {
-  for (auto item = prefixes_.upper_bound(key); item != prefixes_.begin(); item = prefixes_.upper_bound(key)) {
-    const auto& [prefix, rule] = *--item;
-    if (key.starts_with(prefix)) return rule;
+const KeyRules::Row* KeyRules::find(std::string_view key) const {
+  key = name_for_users(key);
+  for (auto each = rows_.upper_bound(key); each != rows_.begin(); each = rows_.upper_bound(key)) {
+    const auto& [prefix, row] = *--each;
+    if (key.starts_with(prefix)) return &row;
     key = {key.begin(), std::ranges::mismatch(key, prefix).in1};
   }
-  return KeyRule::none;
+  return nullptr;
 }
 
 std::uint64_t KeyRules::fingerprint() const {
   std::uint64_t sum = 0;
-  for (const auto& [prefix, rule] : prefixes_) sum += mix(hash_content(prefix) + static_cast<unsigned>(rule));
+  for (const auto& [prefix, rule] : items_) sum += mix(hash_content(prefix) + static_cast<unsigned>(rule));
   return sum;
 }
 

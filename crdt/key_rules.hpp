@@ -7,6 +7,8 @@
 
 #include <map>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "crdt/amendment.hpp"
 
@@ -20,16 +22,44 @@ inline constexpr Ms write_late_after{3'000};
 /// Afterwards it can, because many frameworks reuse the id of a stale cookie.
 inline constexpr Ms logout_final_for{10'000};
 
+/// The keys that hold the regions' shares of a counter begin with this, and end with a NUL and its name.
+inline constexpr std::string_view cell_prefix{"\0count\0", 7};
+[[nodiscard]] inline bool is_counter_cell(std::string_view key) { return key.starts_with(cell_prefix); }
+/// Returns the counter's name for a cell, and otherwise the key.
+[[nodiscard]] inline std::string_view name_for_users(std::string_view key) {
+  return is_counter_cell(key) ? key.substr(key.find('\0', cell_prefix.size()) + 1) : key;
+}
+
+/// The three lists of prefixes in one table. A key has the rule of the longest prefix that has one, and is kept
+/// if any kept prefix matches. Each row repeats what it inherits from shorter prefixes, so one look-up finds both.
 class KeyRules {
  public:
+  struct Row {
+    std::size_t number = 0;
+    KeyRule rule = KeyRule::none;
+    std::size_t rule_from = 0;  ///< The size of the prefix that has the rule.
+    bool is_kept = false;
+  };
+  /// A prefix and its rule. An item without a rule is one of the kept prefixes.
+  using Item = std::pair<std::string, KeyRule>;
+
   /// Returns false if the prefix already has another rule.
-  bool add(std::string prefix, KeyRule rule) {
-    return prefixes_.emplace(std::move(prefix), rule).first->second == rule;
+  bool add(const std::string& prefix, KeyRule rule);
+  void keep(const std::string& prefix) { add(prefix, KeyRule::none); }
+  /// Returns true if no prefix has a rule.
+  [[nodiscard]] bool empty() const { return !has_rules_; }
+  [[nodiscard]] bool keeps_any() const { return keeps_any_; }
+  [[nodiscard]] const std::vector<Item>& items() const { return items_; }
+  [[nodiscard]] const std::map<std::string, Row, std::less<>>& rows() const { return rows_; }
+
+  /// Returns the row of the longest prefix that matches, or null.
+  [[nodiscard]] const Row* find(std::string_view key) const;
+  [[nodiscard]] KeyRule of(std::string_view key) const;
+  [[nodiscard]] bool keeps(std::string_view key) const {
+    const Row* const row = keeps_any_ ? find(key) : nullptr;
+    return row != nullptr && row->is_kept;
   }
-  [[nodiscard]] bool empty() const { return prefixes_.empty(); }
-  /// Returns the rule of the longest prefix that matches.
-  [[nodiscard]] KeyRule of(std::string_view key) const { return empty() ? KeyRule::none : find(key); }
-  /// Identifies the prefixes and their rules. It is 0 if there are none.
+  /// Identifies the lists. It is 0 if they are empty.
   [[nodiscard]] std::uint64_t fingerprint() const;
 
   /// By this long after a commit, every replica has it, and every node has its erase.
@@ -38,9 +68,9 @@ class KeyRules {
   [[nodiscard]] Ms memory() const { return empty() ? Ms{0} : std::max(period, logout_final_for); }
 
  private:
-  [[nodiscard]] KeyRule find(std::string_view key) const;
-
-  std::map<std::string, KeyRule, std::less<>> prefixes_;
+  std::vector<Item> items_;
+  std::map<std::string, Row, std::less<>> rows_;
+  bool has_rules_ = false, keeps_any_ = false;
 };
 
 /// What a node knows of a key that is about to be set.

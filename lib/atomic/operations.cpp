@@ -14,7 +14,6 @@ using crdt::Outcome;
 /// The engine ends every call by itself. A caller gives up this much later than its timeout in case a failed
 /// allocation has lost the result.
 constexpr crdt::Ms result_lost_after{60'000};
-constexpr std::string_view cell_prefix{"\0count\0", 7};
 
 }  // namespace
 
@@ -109,12 +108,6 @@ void Modifying::attempt() {
 
 // -- Counting ----------------------------------------------------------------------------------------
 
-bool is_counter_cell(std::string_view key) { return key.starts_with(cell_prefix); }
-
-std::string_view name_for_users(std::string_view key) {
-  return is_counter_cell(key) ? key.substr(key.find('\0', cell_prefix.size()) + 1) : key;
-}
-
 Counting::Counting(Core& core, std::string_view name, std::int64_t amount, crdt::Ms window,
                    const AtomicOptions& options)
     : core_{core} {
@@ -127,7 +120,7 @@ Counting::Counting(Core& core, std::string_view name, std::int64_t amount, crdt:
   const crdt::Ms now = core.store.clock().now(core.port.wall()).time_since_epoch();
   const std::string window_name = std::to_string(window.count()) + ':' + std::to_string(now / window) + ':';
   const auto cell_of = [&](std::string_view region) {
-    return std::string{cell_prefix}.append(window_name).append(region).append(1, '\0').append(name);
+    return std::string{crdt::cell_prefix}.append(window_name).append(region).append(1, '\0').append(name);
   };
 
   const std::string key = cell_of(core.region);

@@ -104,11 +104,6 @@ class Counting {
   Result result_;
 };
 
-/// Returns whether a key is that of a counter's cell, which listings leave out.
-[[nodiscard]] bool is_counter_cell(std::string_view key);
-/// Returns the counter's name for one of its cells, and any other key as it is.
-[[nodiscard]] std::string_view name_for_users(std::string_view key);
-
 /// Waits until a write has reached the nodes that gossip::Wait::goal selects: all live nodes of this region,
 /// a given number of nodes and regions, or this node.
 class Awaiting {

@@ -19,7 +19,7 @@ std::vector<Found> Cache::scan(Cursor& cursor, std::size_t count, std::string_vi
   std::vector<Found> found;
   found.reserve(listing.entries.size());
   for (crdt::Listed& each : listing.entries) {
-    if (!is_counter_cell(each.key))
+    if (!crdt::is_counter_cell(each.key))
       found.push_back({std::move(each.key), each.ttl, each.value_bytes, each.is_hash});
   }
   cursor.position_ = listing.next;

@@ -53,7 +53,7 @@ std::vector<Found> Cache::scan_peers(PeerCursor& cursor, std::size_t count, std:
 
   std::vector<Found> found;
   for (crdt::Listed& each : pages->entries)
-    if (!is_counter_cell(each.key) && !is_known_gone(cache.store.explain(each.key, cache.clock.now())))
+    if (!crdt::is_counter_cell(each.key) && !is_known_gone(cache.store.explain(each.key, cache.clock.now())))
       found.push_back({std::move(each.key), each.ttl, each.value_bytes, each.is_hash});
   PeerCursor advanced;
   advanced.has_begun_ = true;

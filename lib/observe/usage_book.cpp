@@ -7,7 +7,6 @@
 
 #include "crdt/hexadecimal.hpp"
 #include "gossip/core/key_kind.hpp"
-#include "lib/atomic/operations.hpp"
 
 namespace geolru {
 namespace {
@@ -79,7 +78,7 @@ UsageBook::Tally& UsageBook::tally_of(Tallies& tallies, std::uint64_t id, std::s
 }
 
 void UsageBook::count(const Sample& sample) {
-  const std::string_view name = name_for_users(sample.key);
+  const std::string_view name = crdt::name_for_users(sample.key);
   const auto hash = static_cast<std::uint64_t>(sample.hash ? *sample.hash : store_.hash(name));
   const gossip::NamedKind named = gossip::named_kind_of_key(name);
   Tally& key = tally_of(keys_, hash, keys_kept);

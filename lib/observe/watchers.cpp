@@ -207,7 +207,7 @@ void Watchers::stop_all() noexcept {
 }
 
 void Watchers::on_change(const crdt::Change& change) noexcept {
-  if (is_counter_cell(change.key.value_or(""))) return;
+  if (crdt::is_counter_cell(change.key.value_or(""))) return;
   const crdt::Lock list{list_mutex_};
   for (Watcher* watcher : listening_) watcher->post(change);
 }
