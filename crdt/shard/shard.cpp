@@ -29,6 +29,7 @@ Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Re
       log_{options.ring_events, options.displaced_bytes, origins_, reserve},
       ledger_{options_, origins_, log_.unsent(), reserve, arena},
       evictor_{options_, index_, hand_, copy_budget} {
+  if (options.lists != nullptr) matches.resize(options.lists->rows().size());
   take_growth();
 }
 
@@ -265,7 +266,8 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
     put->set_awaits_staleness(put->fresh_until() < put->expires());
   hand_.note_due(put->due());
   origins_.hold(write.origin);
-  if (known.cell) {
+  Index::Cell cell = known.cell;
+  if (cell) {
     Block* const old = known.block();
     if (!confirmed_.empty()) confirmed_[index_.number_of(known.cell)] = {};
     index_.replace(known.cell, write.place, put);
@@ -275,10 +277,17 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
     if (known.stub) ledger_.erase(known.spot, *known.stub);
     if (known.may_have_stub && ledger_.supersede(write.place)) erase_superseded_now();
     unsent().discard(write.place);
-    index_.insert(write.place, put);
+    cell = index_.insert(write.place, put);
     evictor_.copies().note_turnover();
   }
+  if (options_.lists != nullptr) [[unlikely]]
+    match_lists(cell);
   return put;
+}
+
+[[gnu::noinline]] void Shard::match_lists(const Index::Cell& cell) {
+  const KeyRules::Row* const row = options_.lists->find(cell.block()->key());
+  if (row != nullptr) ++matches[row->number];
 }
 
 Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, bool is_missed,

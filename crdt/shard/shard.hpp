@@ -52,6 +52,7 @@ class Shard {
   ChangeListener* listener = nullptr;
   std::uint64_t turned_away = 0, scanned = 0;
   std::atomic<std::uint64_t> misses{0};
+  std::vector<std::uint64_t> matches;  ///< The number of values stored so far, by their `KeyRules::Row`.
 
   [[nodiscard]] const ShardOptions& options() const { return options_; }
   [[nodiscard]] const Index& index() const { return index_; }
@@ -306,6 +307,7 @@ class Shard {
   void note_came(const Stub& write);
   void put_stub(const Stub& stub, KeyHash hash, Known known, Streams who);
   Block* put_block(const Stub& write, const Known& known, BlockRef block, Use before, Streams who);
+  void match_lists(const Index::Cell& cell);
   void make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch);
   bool make_trace(const Index::Cell& cell, Absence absence, WallMs now);
   [[nodiscard]] const Block* unless_hidden(const Block& block, WallMs now);

@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "crdt/eviction/policy.hpp"
+#include "crdt/key_rules.hpp"
 #include "crdt/register.hpp"
 
 namespace geolru::crdt {
@@ -44,6 +45,7 @@ struct ShardOptions {
   Placement placement{0};
   std::size_t check_interval = 0;   ///< Bytes that are written between two checks for compaction.
   std::size_t displaced_bytes = 0;  ///< Size of the table of DisplacedWrites.
+  const KeyRules* lists = nullptr;  ///< Null if all lists of keys are empty.
 
   [[nodiscard]] bool is_replicated() const { return ring_events != 0; }
   [[nodiscard]] KeyHash hash_of(const Block& block) const { return hash_key(block.key(), hash_seed); }

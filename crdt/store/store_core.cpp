@@ -102,7 +102,8 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
                            .hash_seed = options.hash_seed,
                            .placement = placement_,
                            .check_interval = options.capacity_bytes / check_interval_share / count,
-                           .displaced_bytes = options.capacity_bytes / displaced_table_share / count};
+                           .displaced_bytes = options.capacity_bytes / displaced_table_share / count,
+                           .lists = options.key_rules.items().empty() ? nullptr : &options_.key_rules};
   for (std::size_t i = 0; i < count; ++i) {
     shards_.push_back(
         std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_, erased_tags_, *copy_budget_));

@@ -113,6 +113,14 @@ StoreStats StoreCore::stats() {
   return sum;
 }
 
+std::uint64_t StoreCore::matches(std::string_view prefix) {
+  const auto& rows = options_.key_rules.rows();
+  std::uint64_t sum = 0;
+  for (auto row = rows.find(prefix); row != rows.end() && row->first.starts_with(prefix); ++row)
+    each_shard([&](const Shard& shard) { sum += shard.matches[row->second.number]; });
+  return sum;
+}
+
 std::string_view StoreCore::check() {
   std::vector<std::unique_lock<AdaptiveMutex>> locks;
   std::size_t bytes = sizes_.empty - shards_.size() * Index{}.bytes();

@@ -88,7 +88,7 @@ Json staleness(Node& node, const Arguments&) {
 
 Json usage(Node& node, const Arguments&) {
   const Usage used = node.cache.usage();
-  Json kinds = Json::array(), keys = Json::array();
+  Json kinds = Json::array(), keys = Json::array(), prefixes = Json::array();
   for (const auto& [name, reads, writes, hit_ratio] : used.kinds)
     kinds.push_back({{"name", name},
                      {"reads_per_second", reads},
@@ -96,7 +96,9 @@ Json usage(Node& node, const Arguments&) {
                      {"hit_ratio", hit_ratio}});
   for (const auto& [key, reads, writes] : used.hot_keys)
     keys.push_back({{"key", key}, {"reads_per_second", reads}, {"writes_per_second", writes}});
-  return {{"kinds", kinds}, {"hot_keys", keys}};
+  for (const auto& [list, prefix, matches] : used.prefixes)
+    prefixes.push_back({{"list", list}, {"prefix", prefix}, {"matches", matches}});
+  return {{"kinds", kinds}, {"hot_keys", keys}, {"prefixes", prefixes}};
 }
 
 Json health(Node& node, const Arguments&) {

@@ -13,7 +13,10 @@ using StatsReport = Report<geolru_stats, geolru_stat>;
 using HealthReport = Report<geolru_health, geolru_problem>;
 using MembersReport = Report<geolru_members, geolru_member>;
 using StalenessReport = Report<geolru_staleness, geolru_region_staleness>;
-using UsageReport = Report<geolru_usage, geolru_usage_item>;
+struct UsageView : geolru_usage {
+  std::vector<geolru_usage_prefix> all_prefixes;
+};
+using UsageReport = Report<UsageView, geolru_usage_item>;
 using WhyReport = Report<geolru_why>;
 
 int64_t ms_since_1970(std::chrono::system_clock::time_point time) {
@@ -179,10 +182,16 @@ geolru_status geolru_usage_get(const geolru_cache* cache, geolru_usage** out) {
     report.kind_count = usage.kinds.size();
     report.hot_keys = report.kinds + report.kind_count;
     report.hot_key_count = usage.hot_keys.size();
+    for (const auto& [list, prefix, matches] : usage.prefixes)
+      report.all_prefixes.push_back({report.keep(list), report.keep(prefix), prefix.size(), matches});
+    report.prefixes = report.all_prefixes.data();
+    report.prefix_count = usage.prefixes.size();
   });
 }
 
-void geolru_usage_free(geolru_usage* usage) { c_api::UsageReport::destroy(usage); }
+void geolru_usage_free(geolru_usage* usage) {
+  c_api::UsageReport::destroy(static_cast<c_api::UsageView*>(usage));
+}
 
 geolru_status geolru_why_get(const geolru_cache* cache, const char* key, size_t key_size, geolru_why** out) {
   return c_api::WhyReport::make(out, [&](c_api::WhyReport& report) {

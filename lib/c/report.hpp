@@ -17,9 +17,9 @@ template <typename View, typename Item = char>
 class Report : public View {
  public:
   /// Runs the body of a C function that returns a new report. `fill(Report&)` sets its members.
-  template <typename Fill>
-  static geolru_status make(View** out, Fill fill) {
-    return guarded(out, [&](View*& view) {
+  template <typename Base, typename Fill>
+  static geolru_status make(Base** out, Fill fill) {
+    return guarded(out, [&](Base*& view) {
       auto report = std::make_unique<Report>();
       fill(*report);
       view = report.release();

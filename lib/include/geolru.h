@@ -575,12 +575,21 @@ typedef struct geolru_usage_item {
   double hit_ratio;  ///< 0 for a key.
 } geolru_usage_item;
 
+typedef struct geolru_usage_prefix {
+  const char* list;
+  const char* prefix;  ///< It is followed by a NUL, and may also contain some.
+  size_t prefix_size;
+  uint64_t matches;
+} geolru_usage_prefix;
+
 /// See `geolru::Usage`.
 typedef struct geolru_usage {
   const geolru_usage_item* kinds;
   size_t kind_count;
   const geolru_usage_item* hot_keys;
   size_t hot_key_count;
+  const geolru_usage_prefix* prefixes;
+  size_t prefix_count;
 } geolru_usage;
 
 GEOLRU_API geolru_status geolru_usage_get(const geolru_cache* cache, geolru_usage** out);

@@ -194,6 +194,9 @@ void expose_cache(Exposition& out, const Cache& cache) {
   expose_staleness(out, cache.staleness());
   expose_stats(out, cache.stats());
   expose_kinds(out, Inspector::reads_by_label(cache));
+  out.begin_metric("geolru_prefix_matches_total", "Stored values whose keys match this item of a list.");
+  for (const auto& [list, prefix, matches] : cache.usage().prefixes)
+    out.add(std::to_string(matches), {{"list", list}, {"prefix", prefix}});
 }
 
 }  // namespace

@@ -112,13 +112,16 @@ KindReads& UsageBook::label_of(std::string_view word, std::uint64_t key) {
 }
 
 Usage UsageBook::usage(crdt::SteadyMs now) {
+  Usage usage;
+  constexpr std::array lists{"kept_keys", "database_keys", "session_keys"};
+  for (const auto& [prefix, rule] : store_.options().key_rules.items())
+    usage.prefixes.push_back({lists.at(static_cast<std::size_t>(rule)), prefix, store_.matches(prefix)});
   const crdt::Lock lock{mutex_};
   update(now);
   const double seconds = std::max(std::chrono::duration<double>{now - previous_from_}.count(), 1.0);
   const auto reads = [](const Tally& tally) {
     return tally.calls(CallSamples::hit) + tally.calls(CallSamples::miss);
   };
-  Usage usage;
   for (const auto each : most_frequent(kinds_, kinds_shown)) {
     const auto& [id, kind] = *each;
     usage.kinds.push_back({name_or_hash(kind.name, id), reads(kind) / seconds,

@@ -150,7 +150,7 @@ void report_usage(Call& call) {
     const auto written = std::to_chars(digits.begin(), digits.end(), number, std::chars_format::fixed, 2);
     reply.field(name).real({digits.begin(), written.ptr});
   };
-  reply.map(2);
+  reply.map(3);
   reply.field("kinds").array(usage.kinds.size());
   for (const Usage::Kind& kind : usage.kinds) {
     reply.map(4);
@@ -166,6 +166,14 @@ void report_usage(Call& call) {
     reply.field("database").integer(database_of(key.key));
     add_number("reads_per_second", key.reads_per_second);
     add_number("writes_per_second", key.writes_per_second);
+  }
+  reply.field("prefixes").array(usage.prefixes.size());
+  for (const auto& [list, prefix, matches] : usage.prefixes) {
+    reply.map(4);
+    reply.field("list").bulk(list);
+    reply.field("prefix").bulk(client_key(prefix));
+    reply.field("database").integer(database_of(prefix));
+    reply.field("matches").integer(matches);
   }
 }
 

@@ -25,7 +25,7 @@ def test_nine_of_the_ten_hottest_keys_are_found(name):
 
 def test_a_key_that_is_no_text_comes_as_bytes():
     with geolru.Cache() as cache:
-        assert cache.usage() == {"kinds": [], "hot_keys": []}
+        assert cache.usage() == {"kinds": [], "hot_keys": [], "prefixes": []}
         for _ in range(1000):
             assert cache.get(b"row:\xff") is None
         usage = cache.usage()

@@ -92,7 +92,14 @@ Ref node_usage(Node& node, Arguments) {
     return rates(of).add("name", to_key(of.name)).add("hit_ratio", of.hit_ratio).take();
   };
   const auto key = [&](const Usage::Key& of) { return rates(of).add("key", to_key(of.key)).take(); };
-  return tuple_of(list_of(usage.kinds, kind), list_of(usage.hot_keys, key));
+  const auto prefix = [](const Usage::Prefix& of) {
+    return Fields{}
+        .add("list", to_key(of.list))
+        .add("prefix", to_key(of.prefix))
+        .add("matches", of.matches)
+        .take();
+  };
+  return tuple_of(list_of(usage.kinds, kind), list_of(usage.hot_keys, key), list_of(usage.prefixes, prefix));
 }
 
 Ref node_health(Node& node, Arguments) {

@@ -195,9 +195,9 @@ class Cache(Constructible, Reading, Loading, Atomic):
 
     def usage(self) -> _records.Usage:
         """Returns the busiest kinds of keys, with their hit ratios, and the 20 hottest keys."""
-        kinds, keys = self._node().usage()
+        kinds, keys, prefixes = self._node().usage()
         return _records.Usage(kinds=[*map(_records.KindUsage, kinds)],
-                              hot_keys=[*map(_records.KeyUsage, keys)])
+                              hot_keys=[*map(_records.KeyUsage, keys)], prefixes=[*map(_records.PrefixUsage, prefixes)])
 
     def why(self, key: Key) -> _records.Why:
         """Explains which write of `key` won on this node and how it came, or why `get` misses."""

@@ -78,11 +78,20 @@ class KeyUsage(Record):
     writes_per_second: float
 
 
+class PrefixUsage(Record):
+    """An item of a list of keys, and the number of matching values that this node has stored."""
+
+    list: str
+    prefix: str | bytes
+    matches: int
+
+
 class Usage(Record):
     """Estimates from a sample of the calls of about the last minute, the most frequent first."""
 
     kinds: list[KindUsage]
     hot_keys: list[KeyUsage]
+    prefixes: list[PrefixUsage]
 
 
 class Problem(Record):

@@ -75,8 +75,15 @@ struct Usage {
     std::string key = {};  ///< Its first 1,024 bytes.
     double reads_per_second = 0, writes_per_second = 0;
   };
+  /// An item of `Options::database_keys`, `session_keys` or `kept_keys`.
+  struct Prefix {
+    std::string list = {}, prefix = {};  ///< The option's name, and the item without a final `*`.
+    std::uint64_t matches =
+        0;  ///< The exact number of such values that this node has stored since its start.
+  };
   std::vector<Kind> kinds = {};    ///< At most 100.
   std::vector<Key> hot_keys = {};  ///< At most 20.
+  std::vector<Prefix> prefixes = {};
 };
 
 /// The counters of a cache, and gauges: how things are now.
