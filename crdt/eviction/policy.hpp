@@ -52,14 +52,17 @@ class EvictionPolicy {
   /// Drops all candidates. Called when the index has a new table, which invalidates their cells.
   virtual void forget() = 0;
 
+  /// Sets the number of the index's entries that no sample shows, because they are protected.
+  void set_passed_over(std::size_t count) { passed_over_ = count; }
   /// Returns the memory that the policy has allocated, which counts against the capacity.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
  protected:
   void set_bytes(std::size_t bytes) { bytes_ = bytes; }
+  [[nodiscard]] std::size_t passed_over() const { return passed_over_; }
 
  private:
-  std::size_t bytes_ = 0;
+  std::size_t bytes_ = 0, passed_over_ = 0;
 };
 
 [[nodiscard]] std::unique_ptr<EvictionPolicy> make_lru();

@@ -48,7 +48,7 @@ class S3Fifo final : public EvictionPolicy {
     if (which != MayGo::any) return unread_.take(spare);
     Index::Cell victim = end_of_small(spare);
     if (victim) {
-      ghosts_.fit(index_.size() - index_.size() / small_parts);
+      ghosts_.fit(entries() - entries() / small_parts);
       ghosts_.add(small_.front().place());
       leave_small();
     } else if (end_of_main(spare, sampling) != nullptr) {
@@ -96,6 +96,7 @@ class S3Fifo final : public EvictionPolicy {
   /// entry.
   static constexpr std::size_t bytes_uncounted = 512;
 
+  [[nodiscard]] std::size_t entries() const { return index_.size() - std::min(index_.size(), passed_over()); }
   /// An entry that has the flag and is older than the whole queue belongs to the main queue. This covers
   /// entries that overflowed the queue, and flags that a concurrent reader wrote back.
   [[nodiscard]] bool is_in_small(std::uint32_t tick) const {
@@ -106,7 +107,7 @@ class S3Fifo final : public EvictionPolicy {
   bool join_small(Place place) noexcept try {
     small_.push_back({static_cast<std::uint32_t>(static_cast<std::uint64_t>(place) >> 32), now_});
     // Two may leave, so that the queue follows a shard that shrinks.
-    for (int i = 0; i < 2 && small_.size() > index_.size() / small_parts + small_excess_max; ++i)
+    for (int i = 0; i < 2 && small_.size() > entries() / small_parts + small_excess_max; ++i)
       small_.pop_front();
     count_bytes();
     return true;
@@ -135,7 +136,7 @@ class S3Fifo final : public EvictionPolicy {
   /// While the small queue exceeds its share, moves used entries from its end to the main queue. Returns the
   /// entry at its end if that is to be evicted.
   Index::Cell end_of_small(const Block* spare) {
-    while (small_.size() > index_.size() / small_parts) {
+    while (small_.size() > entries() / small_parts) {
       const Joined last = small_.front();
       const Index::Cell cell = index_.find(last.place(), [&](const Block& block) {
         return (block.use().tick & ~s3fifo::uses_mask) == (last.time | s3fifo::small_flag);

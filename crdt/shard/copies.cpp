@@ -9,15 +9,10 @@ constexpr Ms review_after{2'000};
 }  // namespace
 
 [[gnu::noinline]] void Copies::flip(Block& block) {
-  const std::size_t weight = budget_.weight_of(block);
   block.set_copy(!block.is_copy());
-  if (block.is_copy()) {
-    weight_ += weight;
-    budget_.add(weight);
-  } else {
-    weight_ -= weight;
-    budget_.subtract(weight);
-  }
+  const std::size_t change = block.is_copy() ? budget_.weight_of(block) : -budget_.weight_of(block);
+  weights_[block.is_kept()] += change;
+  budget_.add(change, block.is_kept());
 }
 
 bool Copies::correct(Block& block) {
@@ -40,7 +35,7 @@ void Copies::review(WallMs now, std::size_t looks) {
 }
 
 bool Copies::has_share(std::size_t spared, bool is_spared_here) const {
-  const std::size_t own = weight_ - std::min(weight_, is_spared_here ? spared : 0);
+  const std::size_t own = weight() - std::min(weight(), is_spared_here ? spared : 0);
   const std::size_t all = budget_.total();
   const std::size_t share = (all - std::min(all, spared)) / budget_.shards();
   return own != 0 && own >= share - share / 4;

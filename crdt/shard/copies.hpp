@@ -4,36 +4,49 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <memory>
 #include <utility>
 
 #include "crdt/eviction/owners.hpp"
+#include "crdt/shard/kept_values.hpp"
 #include "crdt/shard/read_copies.hpp"
 #include "crdt/shard/shard_options.hpp"
 
 namespace geolru::crdt {
 
 /// The copies of all shards, and the part of the capacity up to which they may displace owned entries.
+/// Protected values count as no copies, and the part is that of the capacity which they leave.
 class CopyBudget {
  public:
   static constexpr std::size_t capacity_parts = 6;
 
   CopyBudget(std::size_t capacity_bytes, std::size_t capacity_entries, std::size_t shards)
-      : limit_{capacity_bytes / capacity_parts},
+      : kept{capacity_bytes, capacity_entries},
+        limit_{capacity_bytes / capacity_parts},
         weight_min_{capacity_entries == 0 ? 0 : capacity_bytes / capacity_entries + 1},
         shards_{shards} {}
+
+  KeptBudget kept;
 
   /// Returns the entry's part of the capacity in bytes, or its part of the maximum number of entries if that
   /// is more.
   [[nodiscard]] std::size_t weight_of(const Block& block) const {
-    return std::max(block.footprint() + index_bytes_per_entry, weight_min_);
+    return std::max(block.footprint() + Index::bytes_per_entry, weight_min_);
   }
-  void add(std::size_t weight) { total_.fetch_add(weight, std::memory_order_relaxed); }
-  void subtract(std::size_t weight) { total_.fetch_sub(weight, std::memory_order_relaxed); }
-  [[nodiscard]] std::size_t total() const { return total_.load(std::memory_order_relaxed); }
-  [[nodiscard]] std::size_t limit() const { return limit_; }
+  /// A negative weight wraps around.
+  void add(std::size_t weight, bool is_kept) {
+    totals_[is_kept].fetch_add(weight, std::memory_order_relaxed);
+  }
+  [[nodiscard]] std::size_t total() const {
+    return totals_[0].load(std::memory_order_relaxed) +
+           (kept.protects() ? 0 : totals_[1].load(std::memory_order_relaxed));
+  }
+  [[nodiscard]] std::size_t limit() const {
+    return kept.protects() ? limit_ - limit_ * kept.percent() / 200 : limit_;
+  }
   [[nodiscard]] std::size_t shards() const { return shards_; }
 
   /// Records that some shard is due to scan its index for recently read copies (see ReadCopies).
@@ -46,11 +59,9 @@ class CopyBudget {
   }
 
  private:
-  static constexpr std::size_t index_bytes_per_entry = 14;
-
   const std::size_t limit_, weight_min_, shards_;
   std::atomic<bool> are_reads_due_{false};
-  alignas(64) std::atomic<std::size_t> total_{0};
+  alignas(64) std::array<std::atomic<std::size_t>, 2> totals_{};  // Indexed by `Block::is_kept`.
 };
 
 /// Each entry is marked as owned or as a copy when it is stored, and the weights of the marked copies are
@@ -88,13 +99,17 @@ class Copies {
   [[nodiscard]] bool is_reviewed() const { return review_ == Review::done; }
   /// Called by each sweep. Corrects about `looks` entries, if a review is due.
   void review(WallMs now, std::size_t looks);
-  /// Called for each entry that is added to the index or evicted.
-  void note_turnover() {
-    if (shares_keys() && read_.note_turnover(index_.size())) budget_.set_reads_due();
+  /// Called for each entry that is added to the index or evicted. `kept` is the number of kept entries.
+  void note_turnover(std::size_t kept) {
+    if (shares_keys() && read_.note_turnover(index_.size() - kept)) budget_.set_reads_due();
+    if (shares_keys() && kept != 0 && read_kept_.note_turnover(index_.size())) budget_.set_reads_due();
   }
-  [[nodiscard]] ReadCopies& read() { return read_; }
+  /// The other entries are replaced faster than the whole shard, so the kept ones have passes of their own.
+  [[nodiscard]] ReadCopies& read(bool is_kept) { return is_kept ? read_kept_ : read_; }
   /// Called when the index was emptied.
-  void reset() { budget_.subtract(std::exchange(weight_, 0)); }
+  void reset() {
+    for (const bool is_kept : {false, true}) budget_.add(-std::exchange(weights_[is_kept], 0), is_kept);
+  }
 
   /// Returns whether the node's copies exceed their budget, without one copy of the weight `spared`.
   [[nodiscard]] bool exceed_budget(std::size_t spared = 0) const {
@@ -103,10 +118,12 @@ class Copies {
   /// Returns whether this shard has about its share of the copies, without one of the weight `spared`. If the
   /// copies exceed their budget, that is true of at least one shard.
   [[nodiscard]] bool has_share(std::size_t spared, bool is_spared_here) const;
-  [[nodiscard]] std::size_t weight() const { return weight_; }
+  [[nodiscard]] std::size_t weight() const {
+    return weights_[0] + (budget_.kept.protects() ? 0 : weights_[1]);
+  }
   /// Returns what the entry adds to `weight`.
   [[nodiscard]] std::size_t weight_of(const Block& block) const {
-    return block.is_copy() ? budget_.weight_of(block) : 0;
+    return block.is_copy() && !(block.is_kept() && budget_.kept.protects()) ? budget_.weight_of(block) : 0;
   }
 
  private:
@@ -115,13 +132,13 @@ class Copies {
   void flip(Block& block);
 
   std::shared_ptr<const Owners> owners_;
-  std::size_t weight_ = 0;
+  std::array<std::size_t, 2> weights_{};  // Indexed by `Block::is_kept`.
   CopyBudget& budget_;
   const ShardOptions& options_;
   const Index& index_;
   Review review_ = Review::done;
   WallMs review_at_{};
-  ReadCopies read_;
+  ReadCopies read_{false}, read_kept_{true};
   Place reviewed_{};  // The review has corrected the entries before this place.
 };
 

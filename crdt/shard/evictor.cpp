@@ -17,6 +17,7 @@ constexpr std::uint32_t protection_max = 4 * arrivals_per_regret;
 /// just above the share at which eviction stops preferring unread entries.
 constexpr std::size_t spare_sample_size = 64;
 constexpr std::size_t spare_min = 4;
+constexpr std::size_t spare_groups_max = 256;
 
 }  // namespace
 
@@ -28,7 +29,8 @@ Evictor::Evictor(const ShardOptions& options, const Index& index, ExpiryHand& ha
       copies_{options, index, budget},
       options_{options},
       index_{index},
-      hand_{hand} {}
+      hand_{hand},
+      kept_{index, budget.kept} {}
 
 /// Local caches need no history, since nothing arrives there.
 void Evictor::note_time(WallMs now) {
@@ -83,8 +85,11 @@ bool Evictor::has_entries_to_spare(Place near) const {
   std::size_t met = 0;
   std::size_t unread = 0;
   const std::size_t first = index_.home_of(near);
-  for (std::size_t i = 0; i < index_.groups() && met < spare_sample_size && unread < spare_min; ++i) {
+  for (std::size_t i = 0;
+       i < std::min(index_.groups(), spare_groups_max) && met < spare_sample_size && unread < spare_min;
+       ++i) {
     index_.visit_group((first + i) % index_.groups(), [&](const Index::Cell& cell) {
+      if (kept_.protects(*cell.block())) return;
       ++met;
       unread += cell.block()->use().read ? 0 : 1;
     });

@@ -22,7 +22,7 @@ namespace geolru::crdt {
 /// used. Within it, `evict_one` decides between the policy's oldest entry and its oldest unread one. A short
 /// search for a dead entry precedes each choice. Each entry records the tick of its last use, and whether it
 /// counts as read. An owned entry counts as read, unless it came from another region. A fetched copy does so
-/// from its second read.
+/// from its second read. All of this passes over protected values; see KeptValues.
 ///
 /// Eviction is bound by cache misses, so it works in batches whose misses overlap: the hand samples entries
 /// for up to 32 evictions at once, and the policy keeps the best victims among them.
@@ -49,7 +49,7 @@ class Evictor {
   /// dated before its last report, or two owners would keep the entry alive for ever.
   void note_reported(const Block& block, KeyHash hash) {
     if (!reports_owned_reads() || !owns(hash)) return note_given(block, hash);
-    const std::uint32_t reported = copies_.read().last_reported_tick();
+    const std::uint32_t reported = copies_.read(block.is_kept()).last_reported_tick();
     const bool is_older = ticks::age_of(block.use().tick, tick()) > ticks::age_of(reported, tick());
     block.note_use({.tick = is_older ? reported : block.use().tick, .read = true});
   }
@@ -103,9 +103,16 @@ class Evictor {
   [[nodiscard]] bool reports_owned_reads() const { return is_lru_ && copies_.has_several_owners(); }
   [[nodiscard]] Copies& copies() { return copies_; }
   [[nodiscard]] const Copies& copies() const { return copies_; }
+  [[nodiscard]] KeptValues& kept() { return kept_; }
+  /// See `ReadCopies::collect`.
+  std::size_t collect_reads(std::optional<std::size_t> looks, std::vector<KeyHash>& out) {
+    const std::size_t others = copies_.read(false).collect(index_, options_, *this, looks, out);
+    return others + copies_.read(true).collect(index_, options_, *this, looks, out);
+  }
   /// Returns which entries may be evicted for an arriving value. If keys are shared, a value that this node
-  /// does not own evicts nothing.
-  [[nodiscard]] MayGo may_go_for(KeyHash arriving) const {
+  /// neither owns nor protects evicts nothing.
+  [[nodiscard]] MayGo may_go_for(KeyHash arriving, const Block& value) const {
+    if (kept_.protects(value)) return MayGo::any;
     return !shares_keys() ? MayGo::unread : owns(arriving) ? MayGo::any : MayGo::none;
   }
   /// Returns whether eviction would take a surplus copy or an unread entry, judging by a sample of the
@@ -117,6 +124,7 @@ class Evictor {
   /// Called before a batch of evictions.
   void prepare(MayGo which, WallMs now) {
     note_time(now);
+    policy_->set_passed_over(index_.size() - kept_.unprotected());
     if (which != MayGo::none) policy_->prepare(which);
   }
   /// Removes dead entries with `reap` (see ExpiryHand), or else calls `evict(cell)` for one live entry that
@@ -130,17 +138,19 @@ class Evictor {
   /// Counts an eviction. Public because the shard also evicts entries itself, during compaction.
   void note_eviction() {
     ++evictions_;
-    copies_.note_turnover();
+    copies_.note_turnover(kept_.entries());
   }
   /// Called when the index has a new table.
   void restart() {
     policy_->forget();
     copy_victims_.clear();
+    kept_.restart();
   }
   /// Called when the index was emptied, and time may have gone back.
   void reset() {
     tick_history_.clear();
     copies_.reset();
+    kept_.reset();
   }
   [[nodiscard]] std::size_t bytes() const { return policy_->bytes(); }
   [[nodiscard]] std::uint64_t evictions() const { return evictions_; }
@@ -198,25 +208,31 @@ class Evictor {
   std::uint32_t victim_age_ = 0;
   std::uint64_t evictions_ = 0;
   TickHistory tick_history_;
+  KeptValues kept_;
   Pool copy_victims_{Pool::Holds::copies};
 };
 
 /// Calls `meet` with a sample for the next few evictions. Returns the number of groups visited.
 template <typename Reap, typename Meet>
 [[gnu::noinline]] std::size_t Evictor::sample(const Block* spare, WallMs now, Reap reap, Meet meet) {
-  const std::size_t live = index_.size();
+  const std::size_t live = kept_.unprotected();
+  const bool skips_kept = live != index_.size();
   const std::size_t victims = std::clamp<std::size_t>(live / victims_share, 1, Sample::victims_max);
   const std::size_t met = victims * (shares_keys() ? met_per_eviction_shared : met_per_eviction);
   Scratch<Candidate, Sample::entries_max> candidates;
   std::size_t count = 0;
   std::uint32_t unread_share = unread_share_;
   const auto found = [&](const Candidate& candidate) {
+    if (skips_kept && candidate.block->is_kept()) return kept_.note(candidate.cell, true);
     unread_share -= unread_share >> share_memory_bits;
     unread_share += (whole_share >> share_memory_bits) * !candidate.use.read;
     candidates[count++] = candidate;
   };
-  const std::size_t groups =
-      hand_.sample(live <= limits::entries_exact ? live + 1 : met, spare, now, reap, found);
+  const std::size_t wanted = index_.size() <= limits::entries_exact ? index_.size() + 1 : met;
+  const auto gather = [&](Index::Cell* cells) {
+    return skips_kept ? kept_.gather_others(wanted, cells) : hand_.gather(wanted, cells);
+  };
+  const std::size_t groups = hand_.sample(gather, spare, now, reap, found);
   unread_share_ = unread_share;
   meet(Sample{{candidates.data(), count}, tick(), victims});
   return groups;
@@ -231,7 +247,7 @@ bool Evictor::evict_one(const Block* spare, MayGo which, WallMs now, Reap reap, 
   const bool seeks_unread = which == MayGo::unread || shares_keys();
   const bool is_exact = index_.size() <= limits::entries_exact;
   const std::size_t round = index_.groups();
-  const std::size_t groups_max = which == MayGo::any ? (index_.size() > 1 ? rounds_max : 5) * round
+  const std::size_t groups_max = which == MayGo::any ? (kept_.unprotected() > 1 ? rounds_max : 5) * round
                                                      : std::min(2 * round, groups_for_unread);
   bool needs_sample = seeks_unread && unread_sampled_for_ == 0;
   for (std::size_t groups = 0;; needs_sample = true) {
@@ -246,6 +262,7 @@ bool Evictor::evict_one(const Block* spare, MayGo which, WallMs now, Reap reap, 
     }
     const Sampling sampling = is_exact || groups >= round ? Sampling::ended : Sampling::continues;
     if (const Index::Cell cell = choose(which, spare, sampling, now)) {
+      if (kept_.protects(*cell.block())) continue;  // It was sampled while it was not protected.
       if (const Use use = cell.block()->use(); use.read) victim_age_ = ticks::age_of(use.tick, tick());
       evict(cell);
       unread_sampled_for_ -= unread_sampled_for_ != 0 ? 1 : 0;
@@ -271,7 +288,8 @@ template <typename Reap, typename Evict>
   }
   --copies_sampled_for_;
   // A reader may have used the last candidate just now.
-  if (const Index::Cell cell = copy_victims_.take(spare); cell && copies_.correct(*cell.block())) {
+  if (const Index::Cell cell = copy_victims_.take(spare);
+      cell && !kept_.protects(*cell.block()) && copies_.correct(*cell.block())) {
     evict(cell);
     note_eviction();
   }

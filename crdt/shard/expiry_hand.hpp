@@ -71,12 +71,33 @@ class ExpiryHand {
     return false;
   }
 
-  /// Meets at least `wanted` entries, or all of them. Removes the dead ones, and calls `found(candidate)` for
+  struct Gathered {
+    std::size_t entries = 0;
+    std::size_t groups = 0;
+    bool ends_pass = false;  // The hand came to the first group.
+  };
+  /// Advances until it has met `wanted` entries or has gone round, and writes their cells to `cells`.
+  Gathered gather(std::size_t wanted, Index::Cell* cells) {
+    Hand hand = hand_;
+    for (std::size_t i = 0, group = hand.group(); i < Hand::far_steps; ++i, group = hand.after(group))
+      index_.prefetch_group(group);
+    Gathered gathered;
+    for (const std::size_t round = index_.groups(); gathered.entries < wanted && gathered.groups < round;) {
+      index_.prefetch_group(hand.far());
+      gathered.entries += index_.gather_group(hand.group(), cells + gathered.entries);
+      ++gathered.groups;
+      hand.advance();
+      gathered.ends_pass = gathered.ends_pass || hand.group() == 0;
+    }
+    hand_ = hand;
+    return gathered;
+  }
+  /// Meets the entries that `gather_cells(cells)` yields. Removes the dead ones, and calls `found(candidate)` for
   /// the others. `reap` must keep `spare`. Returns the number of groups visited.
-  template <typename Reap, typename Found>
-  std::size_t sample(std::size_t wanted, const Block* spare, WallMs now, Reap reap, Found found) {
+  template <typename Gather, typename Reap, typename Found>
+  std::size_t sample(Gather gather_cells, const Block* spare, WallMs now, Reap reap, Found found) {
     Scratch<Index::Cell, Sample::entries_max> cells;
-    const Gathered gathered = gather(wanted, cells.data());
+    const Gathered gathered = gather_cells(cells.data());
     const auto prefetch_block = [&](std::size_t i) { prefetch(cells[i].block(), Block::use_bytes); };
     for (std::size_t i = 0; i < std::min(blocks_ahead, gathered.entries); ++i) prefetch_block(i);
     const bool may_be_dead = now >= due_;
@@ -100,12 +121,6 @@ class ExpiryHand {
   /// Number of entries by which a sample prefetches blocks ahead.
   static constexpr std::size_t blocks_ahead = 24;
 
-  struct Gathered {
-    std::size_t entries = 0;
-    std::size_t groups = 0;
-    bool ends_pass = false;  // The hand came to the first group.
-  };
-
   template <typename Reap>
   [[gnu::noinline]] bool take_if_dead(const Index::Cell& cell, Reap reap) {
     const std::optional<WallMs> due = reap(cell);
@@ -124,22 +139,6 @@ class ExpiryHand {
     hand_.advance();
     if (hand_.group() == 0) due_ = std::exchange(met_due_, WallMs::max());
     return taken;
-  }
-  /// Advances until it has met `wanted` entries or has gone round, and writes their cells to `cells`.
-  Gathered gather(std::size_t wanted, Index::Cell* cells) {
-    Hand hand = hand_;
-    for (std::size_t i = 0, group = hand.group(); i < Hand::far_steps; ++i, group = hand.after(group))
-      index_.prefetch_group(group);
-    Gathered gathered;
-    for (const std::size_t round = index_.groups(); gathered.entries < wanted && gathered.groups < round;) {
-      index_.prefetch_group(hand.far());
-      gathered.entries += index_.gather_group(hand.group(), cells + gathered.entries);
-      ++gathered.groups;
-      hand.advance();
-      gathered.ends_pass = gathered.ends_pass || hand.group() == 0;
-    }
-    hand_ = hand;
-    return gathered;
   }
 
   WallMs due_ = WallMs::max();  // No entry is expired or cleared before this time.

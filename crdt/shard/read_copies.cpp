@@ -9,19 +9,25 @@ namespace geolru::crdt {
 
 std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options, Evictor& evictor,
                                 std::optional<std::size_t> looks, std::vector<KeyHash>& out) {
+  const std::size_t kept = evictor.kept().entries();
+  const bool skips_kept = !covers_kept_ && kept != 0;
   if (!next_) {
-    if (looks && !is_due(index.size())) return 0;
+    if ((covers_kept_ && kept == 0) || (looks && !is_due(index.size() - (skips_kept ? kept : 0)))) return 0;
     turnover_ = 0;
     since_ = std::exchange(began_, evictor.count_tick());
     next_ = Place{};
   }
   const std::uint32_t now = evictor.tick();
   const std::size_t first = index.home_of(*next_);
+  // A skipped group costs next to nothing, so a step covers about `looks` of the other entries.
+  const std::size_t stretch =
+      skips_kept ? std::min<std::size_t>(index.size() / (index.size() - kept + 1) + 1, 32) : 1;
   const std::size_t end =
-      looks ? std::min(first + *looks / Index::cells_of(1) + 1, index.groups()) : index.groups();
+      looks ? std::min(first + stretch * *looks / Index::cells_of(1) + 1, index.groups()) : index.groups();
   const PlaceRange range{*next_, index.begin_of(end)};
-  index.visit_range(range, [&](const Index::Cell& cell) {
+  const auto visit = [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
+    if (block.is_kept() != covers_kept_) return;
     const Use use = block.use();
     // S3-FIFO does not record when an entry was read, so every read is treated as recent.
     const bool is_recent =
@@ -31,9 +37,12 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
     const bool may_be_owned = !looks || (evictor.reports_owned_reads() && use.tick % 2 == 1);
     if (!may_be_owned && !block.is_copy() && evictor.copies().is_reviewed()) return;
     if (const KeyHash hash = options.hash_of(block); may_be_owned || !evictor.owns(hash)) out.push_back(hash);
-  });
+  };
+  for (std::size_t group = first; skips_kept && group < end; ++group)
+    evictor.kept().visit_others(group, visit);
+  if (!skips_kept) index.visit_range(range, visit);
   next_ = range.end != Place{} ? std::optional{range.end} : std::nullopt;
-  return Index::cells_of(end - first);
+  return (Index::cells_of(end - first) + stretch - 1) / stretch;
 }
 
 }  // namespace geolru::crdt

@@ -20,6 +20,9 @@ class Evictor;
 
 class ReadCopies {
  public:
+  /// The passes cover either the kept values or all others.
+  explicit ReadCopies(bool covers_kept) : covers_kept_{covers_kept} {}
+
   /// Called when an entry is added to or evicted from a shard of `size` entries. Returns true if a pass is
   /// due. Replacing an entry takes two calls, so a full shard makes eight passes while replacing every entry.
   [[nodiscard]] bool note_turnover(std::size_t size) {
@@ -37,6 +40,7 @@ class ReadCopies {
  private:
   [[nodiscard]] bool is_due(std::size_t size) const { return turnover_ > size / 4; }
 
+  const bool covers_kept_;
   std::size_t turnover_ = 0;
   std::optional<Place> next_;  // Where the running pass continues.
   // The ticks at which the previous pass (`since_`) and the latest pass (`began_`) began.

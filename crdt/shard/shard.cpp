@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "crdt/check.hpp"
+#include "crdt/shard/outgoing.hpp"
 
 namespace geolru::crdt {
 namespace {
@@ -150,6 +151,7 @@ void Shard::retire(Block* block) {
   GEOLRU_CHECK(block_bytes_ >= bytes);
   block_bytes_ -= bytes;
   evictor_.copies().mark(*block, false);
+  evictor_.kept().count(*block, -1);
   epochs_.retire(block->as_retired(), Kind::block, bytes);
 }
 
@@ -215,6 +217,7 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
     return nullptr;
   }
   if (!known.cell && index_.is_step_due()) rebuild_index();
+  if (options_.keeps_any()) evictor_.kept().prepare();
   // Nothing fails from here on.
   note_came(write());
   Use before = known.cell ? known.block()->use() : Use{};
@@ -278,7 +281,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
     if (known.may_have_stub && ledger_.supersede(write.place)) erase_superseded_now();
     unsent().discard(write.place);
     cell = index_.insert(write.place, put);
-    evictor_.copies().note_turnover();
+    evictor_.copies().note_turnover(evictor_.kept().entries());
   }
   if (options_.lists != nullptr) [[unlikely]]
     match_lists(cell);
@@ -288,11 +291,13 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
 [[gnu::noinline]] void Shard::match_lists(const Index::Cell& cell) {
   const KeyRules::Row* const row = options_.lists->find(cell.block()->key());
   if (row != nullptr) ++matches[row->number];
+  evictor_.kept().on_put(cell, row != nullptr && row->is_kept && !is_large(*cell.block()));
 }
 
 Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, bool is_missed,
                      const Arrival& arrival) {
   if (index_.is_step_due()) rebuild_index();
+  if (options_.keeps_any()) evictor_.kept().prepare();
   Stub write = *known.stub;
   if (is_missed) write.provenance = Provenance::fetched;
   write.arrived_after = CoarseMs{arrival.at - write.stamp.ms()};

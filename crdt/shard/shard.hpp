@@ -202,7 +202,7 @@ class Shard {
     std::size_t entries = 1;
     std::size_t bytes_max = ~std::size_t{0};
     std::size_t count_max = 1;
-    std::size_t live_min = 1;  ///< A shard with fewer entries evicts only surplus copies.
+    std::size_t live_min = 1;  ///< A shard with fewer unprotected entries evicts only surplus copies.
     WallMs traced_before{};  ///< Only an entry that was written earlier may leave a trace in place of a stub.
   };
   /// Evicts entries. Prefers expired and cleared entries, and then copies beyond their budget. Otherwise the

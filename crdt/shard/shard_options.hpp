@@ -48,6 +48,7 @@ struct ShardOptions {
   const KeyRules* lists = nullptr;  ///< Null if all lists of keys are empty.
 
   [[nodiscard]] bool is_replicated() const { return ring_events != 0; }
+  [[nodiscard]] bool keeps_any() const { return lists != nullptr && lists->keeps_any(); }
   [[nodiscard]] KeyHash hash_of(const Block& block) const { return hash_key(block.key(), hash_seed); }
   [[nodiscard]] Place place_of(const Block& block) const { return placement.place_of(hash_of(block)); }
   [[nodiscard]] bool is_past_retention(Hlc stamp, WallMs now) const { return stamp.ms() + retention <= now; }

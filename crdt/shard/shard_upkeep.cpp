@@ -58,7 +58,7 @@ std::optional<WallMs> Shard::reap(const Index::Cell& cell, const Block* spare, W
       return copies.has_share(wanted.spared_weight, wanted.spare != nullptr) &&
              evictor_.evict_copy(wanted.spare, now, take_dead, take_live);
     }
-    return live() >= wanted.live_min &&
+    return evictor_.kept().unprotected() >= wanted.live_min &&
            evictor_.evict_one(wanted.spare, wanted.which, now, take_dead, take_live);
   };
   std::size_t count = 0;
@@ -154,10 +154,12 @@ std::size_t Shard::move(const Index::Cell& cell) {
   if (Block* const moved = from->make_moved(arena_)) {
     index_.replace(cell, options_.place_of(*moved), moved);
     block_bytes_ += moved->footprint();
+    evictor_.kept().count(*moved, 1);
     moved->set_copy(false);  // The copied mark is not counted yet.
     evictor_.copies().mark(*moved, from->is_copy());
     retire(from);
-  } else if (!evictor_.copies().exceed_budget() || evictor_.copies().correct(*from)) {
+  } else if (!evictor_.kept().protects(*from) &&
+             (!evictor_.copies().exceed_budget() || evictor_.copies().correct(*from))) {
     evictor_.note_eviction();
     make_stub(cell, Absence::evicted);
   }

@@ -96,8 +96,7 @@ bool EngineStore::collect_read_copies(std::size_t slots, std::vector<KeyHash>& o
   for (std::size_t turn = 0; turn < shards_.size() && looks < slots;) {
     Shard& shard = *shards_[reading_shard_ % shards_.size()];
     const std::lock_guard lock{shard.mutex};
-    const std::size_t some = shard.evictor().copies().read().collect(
-        shard.index(), shard.options(), shard.evictor(), limits::slots_per_hold_max, out);
+    const std::size_t some = shard.evictor().collect_reads(limits::slots_per_hold_max, out);
     looks += some;
     if (some != 0) continue;
     ++turn;
@@ -109,10 +108,7 @@ bool EngineStore::collect_read_copies(std::size_t slots, std::vector<KeyHash>& o
 
 std::vector<KeyHash> EngineStore::collect_hits() {
   std::vector<KeyHash> hits;
-  each_shard([&](Shard& shard) {
-    shard.evictor().copies().read().collect(shard.index(), shard.options(), shard.evictor(), std::nullopt,
-                                            hits);
-  });
+  each_shard([&](Shard& shard) { shard.evictor().collect_reads(std::nullopt, hits); });
   return hits;
 }
 

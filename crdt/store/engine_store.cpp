@@ -135,7 +135,8 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
       if (held.cell && shard.meta_of(key, held).version() == meta.version())
         shard.confirm(held.cell, rules.confirms);
     }
-    if (applied == Applied::stored && !rules.is_missed) stored.may_go = shard.evictor().may_go_for(meta.hash);
+    if (applied == Applied::stored && !rules.is_missed)
+      stored.may_go = shard.evictor().may_go_for(meta.hash, *stored.block);
     // A burst of stubs, as after a cut, must not flush what is read here either. If keys are shared, eviction
     // prefers unread entries anyway.
     if (applied == Applied::stubbed && !shard.evictor().shares_keys()) stored.may_go = MayGo::unread;
@@ -198,7 +199,8 @@ Applied EngineStore::revive(const Incoming& in, const ApplyRules& rules, WallMs 
         shard.revive(key, known, std::move(block), rules.is_missed, {.at = wall, .streams = rules.streams()});
     if (rules.streams() != Streams::nobody) note_change(key.place);
     applied = Applied::stored;
-    return Stored{put, meta.stamp, rules.is_missed ? MayGo::any : shard.evictor().may_go_for(meta.hash)};
+    return Stored{put, meta.stamp,
+                  rules.is_missed ? MayGo::any : shard.evictor().may_go_for(meta.hash, *put)};
   });
   return applied;
 }

@@ -36,7 +36,7 @@ bool StoreCore::may_fit(std::size_t key_bytes, std::size_t value_bytes) const {
 }
 
 /// Returns why a value would not fit even if all other values were evicted, or nullopt if it would. The
-/// reason is `too_large` if it can never fit, and `turned_away` if young stubs take the space. The caller
+/// reason is `too_large` if it can never fit, and `turned_away` if young stubs or kept values take the space. The caller
 /// must not hold a shard's lock.
 std::optional<Absence> StoreCore::why_no_space(const LookupKey& key, std::size_t bytes) const {
   return bytes < sizes_.small ? std::nullopt : why_none_beside_stubs(key, bytes);
@@ -47,6 +47,9 @@ std::optional<Absence> StoreCore::why_no_space(const LookupKey& key, std::size_t
   std::size_t needed = bytes_alone(bytes);
   if (needed <= sizes_.sure) return std::nullopt;
   if (needed > options_.capacity_bytes) return Absence::too_large;
+  // Only another kept value may take the room of kept ones.
+  if (bytes > limits::whole_value_bytes_max + key.key.size() || !options_.key_rules.keeps(key.key))
+    needed += std::min(copy_budget_->kept.bytes(), options_.capacity_bytes / 2);
   const WallMs now = clock_.last().ms();
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const std::lock_guard lock{shards_[i]->mutex};
@@ -147,7 +150,9 @@ std::optional<Absence> StoreCore::why_no_space(const LookupKey& key, std::size_t
 [[gnu::noinline]] std::size_t StoreCore::evict_from(Hold& shard, const Block* spare, MayGo which,
                                                     Debt& debt) {
   if (!shard.over_capacity()) return 0;
-  const std::size_t share = live_.load(std::memory_order_relaxed) / shards_.size();
+  const std::size_t live = live_.load(std::memory_order_relaxed);
+  const KeptBudget& kept = copy_budget_->kept;
+  const std::size_t share = (live - std::min(live, kept.protects() ? kept.entries() : 0)) / shards_.size();
   // Taking many from one before going on to the next is quicker, and no less fair in the end.
   const std::size_t enough = std::max<std::size_t>(share - std::min(share / 8, evictions_per_hold), 1);
   const WallMs now = clock_.last().ms();
@@ -174,7 +179,7 @@ std::optional<Absence> StoreCore::why_no_space(const LookupKey& key, std::size_t
   if (evicted != 0) {
     trim_stubs(*shard, evicted);
     if (shard->index().is_sparse()) shard->shrink_index();
-  } else if (shard->live() >= enough) {
+  } else if (shard->evictor().kept().unprotected() >= enough) {
     ++debt.failed_searches;
   }
   return evicted;

@@ -46,9 +46,11 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
   const std::size_t share = options.replicated ? 8 : 64;
   const std::size_t rings = shards * ring_events_for(options, shards) * sizeof(ChangeRing::Event);
   // Young stubs may take half of the bytes: beyond that the cache would hold nothing else for a while.
-  const std::size_t half = (options.capacity_bytes - std::min(rings, options.capacity_bytes)) / 2;
+  // Kept values may take the same, so beside them the stubs get a quarter.
+  const std::size_t young = (options.capacity_bytes - std::min(rings, options.capacity_bytes)) /
+                            (options.key_rules.keeps_any() ? 4 : 2);
   StubBudget budget{.bytes = options.capacity_bytes / share / shards,
-                    .bytes_hard = std::max(half / shards, stub_bytes_min),
+                    .bytes_hard = std::max(young / shards, stub_bytes_min),
                     .age_min = options.replicated ? options.stub_age_min : Ms{0},
                     .trace_bytes = options.replicated ? options.capacity_bytes / traces_share / shards : 0};
   if (options.stub_slots) {
@@ -112,7 +114,8 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
   bytes_ = sizes_.empty;
   const std::size_t stubs_max =
       count * (std::max(shard.stubs.bytes_hard, shard.stubs.kept()) + shard.stubs.trace_bytes);
-  sizes_.sure = options.capacity_bytes - std::min(options.capacity_bytes, stubs_max);
+  const std::size_t kept_max = options.key_rules.keeps_any() ? options.capacity_bytes / 2 : 0;
+  sizes_.sure = options.capacity_bytes - std::min(options.capacity_bytes, stubs_max + kept_max);
   for (std::size_t bytes = 1; bytes <= limits::value_bytes_max && bytes_alone(bytes) <= sizes_.sure;
        bytes *= 2)
     sizes_.small = bytes;

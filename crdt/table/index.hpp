@@ -162,6 +162,7 @@ class Index {
     if (is_sparse()) return size_to_hold() * 2 / group_cells + groups_min + groups() / groups_per_step;
     return is_full() ? groups() + groups() / 4 + 1 : groups();
   }
+  static constexpr std::size_t bytes_per_entry = 14;  ///< A typical entry's share of the table.
   static constexpr std::size_t groups_per_step = 2'048;
   /// Copies the next `step` groups into a new table of `wanted` groups. A step that covers all groups
   /// restarts the rebuild. Readers and writers keep using the current table, and changes to groups already
