@@ -54,11 +54,13 @@ struct Lane {
   /// An erase that a bulk value has replaced travels early as the stub of that value. A peer that
   /// understands this also takes large sessions early.
   bool sends_stubs = false;
-  std::size_t value_bytes_max = early_value_bytes_max;  ///< Longer values are bulk, unless they are sessions.
+  /// Longer values are bulk, unless they are sessions or kept.
+  std::size_t value_bytes_max = early_value_bytes_max;
 
   [[nodiscard]] bool is_bulk(const Block& block) const {
-    return block.value().size() > value_bytes_max &&
-           ((is_large(block) && !sends_stubs) || rules->of(block.key()) != KeyRule::session);
+    if (block.value().size() <= value_bytes_max) return false;
+    const bool is_session = rules->of(block.key()) == KeyRule::session;
+    return is_large(block) ? !sends_stubs || !is_session : !is_session && !rules->keeps(block.key());
   }
 };
 

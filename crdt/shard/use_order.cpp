@@ -80,7 +80,8 @@ std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::v
                    .block = BlockRef::share(&block),
                    .band = is_at_or_after(used_at, visit.began) ? 0 : visit.passes_ended,
                    .provenance = block.provenance(),
-                   .is_copy = block.is_copy()});
+                   .is_copy = block.is_copy(),
+                   .is_protected = shard.evictor().kept().protects(block)});
   });
   visit.next = range.end;
   if (range.end == Place{}) ++visit.passes_ended;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "crdt/eviction/owners.hpp"
+#include "crdt/key_rules.hpp"
 #include "crdt/shard/scan.hpp"
 #include "gossip/wire/codec.hpp"
 
@@ -30,8 +31,8 @@ struct Batch {
   /// Builds `for_full` by omitting the values that came from a loader. A load shows that no neighbour held
   /// the key, so a full peer would discard the value unless it owns the key. Values written by `set` stay in,
   /// since any peer may have readers of the old value. So do values with a refresh time, which replace
-  /// values that are being served.
-  void leave_out_loads(const crdt::Owners& owners);
+  /// values that are being served, and kept values.
+  void leave_out_loads(const crdt::Owners& owners, const crdt::KeyRules& rules);
   /// Returns `for_full` with the values that `peer` owns restored, or nothing if `peer` owns none of them.
   [[nodiscard]] std::vector<crdt::Outgoing> for_owner(Origin peer) const;
 };

@@ -216,7 +216,8 @@ void HandoverSender::distribute(const crdt::Walked& value) {
                   .bytes = value.block->footprint(),
                   .band = static_cast<std::uint8_t>(value.band),
                   .may_be_in_use = may_be_in_use,
-                  .is_given_up = may_be_last || (!comes_back && was_own && !walk_->after.owns(hash))};
+                  .is_given_up = may_be_last || (!comes_back && was_own && !walk_->after.owns(hash)),
+                  .is_protected = value.is_protected};
   for (const Origin owner : walk_->after.ranked(hash, options_.copies)) {
     const Link* const link = links_.with(owner);
     if (link == nullptr) continue;
@@ -260,7 +261,7 @@ void HandoverSender::send_offer(Now now, Link& link) {
     bytes += item.bytes;
     items.push_back(item);
     offer.records.push_back({.meta = item.meta});
-    offer.marks.push_back(item.is_given_up);
+    offer.marks.push_back(item.is_binding());
   }
   outbox_.send(link, offer);
   recipient.offered = std::move(items);
@@ -296,7 +297,7 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
       bytes += held->block->footprint();
       message.band = band;
       message.records.push_back(*std::move(held));
-      message.marks.push_back(item.is_given_up);
+      message.marks.push_back(item.is_binding());
     }
     release(item);
   }

@@ -50,6 +50,10 @@ class HandoverSender : Component {
     std::uint8_t band = 0;
     bool may_be_in_use = false;
     bool is_given_up = false;  // This node was an owner of the key, and no longer is.
+    bool is_protected = false;
+
+    /// Returns the mark with which the recipient takes the value even if it has no spare room.
+    [[nodiscard]] bool is_binding() const { return is_given_up || is_protected; }
   };
   struct Recipient {
     enum class Needs : std::uint8_t {

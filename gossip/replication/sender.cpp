@@ -273,7 +273,7 @@ Batch Sender::drain_batch(Now now, Link& link, const crdt::RingCursor& from, con
   for (const crdt::Outgoing& record : records) batch.newest = std::max(batch.newest, record.meta.stamp.hlc);
   if (link.is_near() && cluster_.ownership.owners() && cluster_.ownership.is_full() &&
       !cluster_.ownership.are_keys_moving(now))
-    batch.leave_out_loads(*cluster_.ownership.owners());
+    batch.leave_out_loads(*cluster_.ownership.owners(), store_.options().key_rules);
   return batch;
 }
 

@@ -154,10 +154,10 @@ void Sessions::on_established(Now now, Link& link) {
                 name_of(link));
   }
   if (link.peer().key_rules != store_.options().key_rules.fingerprint()) {
-    outbox_.log(
-        now, Severity::warning, Topic::key_rules, link, name_of(link),
-        " has other database_keys or session_keys. Each member applies its own lists to its sets, so give "
-        "all members the same");
+    outbox_.log(now, Severity::warning, Topic::key_rules, link, name_of(link),
+                " has other database_keys, session_keys or kept_keys. Each member applies its own lists to "
+                "its sets, so give "
+                "all members the same");
   }
   // Send this node's membership record, unless the hello already contained it.
   const Member* own = cluster_.membership.find(store_.self());

@@ -182,7 +182,9 @@ void restore_block(BlockReader& in, crdt::EngineStore& store, Selection& selecti
       SavedRecord& record = records[count] = take_record(in, store, closed);
       crdt::Incoming& incoming = record.incoming;
       // A skipped value leaves a stub, because the watermarks claim that this node knows its version.
-      if (incoming.has_value && (incoming.meta.expires() <= now || !selection.takes(record.use.age)))
+      const bool is_kept = store.options().key_rules.keeps(incoming.key);
+      if (incoming.has_value &&
+          (incoming.meta.expires() <= now || !(selection.takes(record.use.age) || is_kept)))
         incoming = {.meta = incoming.meta};
       if (incoming.has_value || store.options().replicated) hashes[count++] = incoming.meta.hash;
     }

@@ -71,7 +71,7 @@ struct Hello {
   serves @19 :Bool;     # Since protocol 8. The sender takes followers.
   zone @20 :Text;       # Since protocol 9. Empty if the sender has none.
   otherMaxTtlMs @21 :UInt32;  # Since protocol 9. Another maxTtlMs that the sender links with, or 0.
-  keyRules @22 :UInt64;  # Since protocol 9. A hash of the sender's database_keys and session_keys, or 0.
+  keyRules @22 :UInt64;  # Since protocol 9. A hash of the sender's lists of keys, or 0.
 }
 
 struct Goodbye {
