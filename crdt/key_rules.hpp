@@ -43,9 +43,8 @@ class KeyRules {
   /// A prefix and its rule. An item without a rule is one of the kept prefixes.
   using Item = std::pair<std::string, KeyRule>;
 
-  /// Returns false if the prefix already has another rule.
+  /// Adds an item. Returns false if the prefix already has another rule.
   bool add(const std::string& prefix, KeyRule rule);
-  void keep(const std::string& prefix) { add(prefix, KeyRule::none); }
   /// Returns true if no prefix has a rule.
   [[nodiscard]] bool empty() const { return !has_rules_; }
   [[nodiscard]] bool keeps_any() const { return keeps_any_; }

@@ -43,6 +43,7 @@ void add_flag_of(CLI::App& app, Options& options, const OptionSetter& option) {
                   : option.name == "secrets"       ? options.secrets
                   : option.name == "database_keys" ? options.database_keys
                   : option.name == "session_keys"  ? options.session_keys
+                  : option.name == "kept_keys"     ? options.kept_keys
                                                    : options.tls.allow;
     app.add_option(flags, items, help + "; repeatable")->allow_extra_args(false);
   }

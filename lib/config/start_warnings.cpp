@@ -78,8 +78,9 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
         "zone is set, but copies is 1, so a full region loses the keys of a zone that fails; "
         "set copies to 2 on all members");
   }
-  for (const auto& [name, items] :
-       {std::pair{"database_keys", &options.database_keys}, {"session_keys", &options.session_keys}}) {
+  for (const auto& [name, items] : {std::pair{"database_keys", &options.database_keys},
+                                    {"session_keys", &options.session_keys},
+                                    {"kept_keys", &options.kept_keys}}) {
     if (options.follow && !items->empty())
       lines.push_back(std::string{name} + " is set on a follower, but only the lists of its member count");
     for (const std::string& item : *items) {

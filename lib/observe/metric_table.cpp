@@ -44,6 +44,8 @@ constexpr GaugeInfo gauges[] = {
     gauge<&Stats::followers>("followers", "geolru_followers", "Followers that are linked to this member."),
     gauge<&Stats::cut_tolerance>("cut_tolerance_ms", "geolru_cut_tolerance_seconds",
                                  "How long a cut may last before it costs values."),
+    gauge<&Stats::kept_percent>("kept_percent", "geolru_kept_percent",
+                                "How full the half of the capacity for kept keys is."),
 };
 
 constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {

@@ -91,6 +91,12 @@ Health Cache::health() const {
     health.problems.push_back({"source_behind",
                                "a loader's as_of is more than 5 s old, so its values may not be "
                                "stored; check the database's replica and its heartbeat"});
+  // Eviction holds the kept values just below their limit once they have reached it.
+  if (impl().store.kept_percent() >= 99)
+    health.problems.push_back(
+        {"kept_full",
+         "the values of kept_keys take half of the capacity, so further ones cause evictions of kept values; "
+         "raise the capacity of every member, or shorten their TTLs"});
   return health;
 }
 
@@ -98,6 +104,7 @@ Stats Cache::stats() const {
   Stats stats;
   stats.origin = to_hexadecimal(impl().store.self());
   geolru::add(stats, impl().store.stats(), impl().clock.now());
+  stats.kept_percent = impl().store.kept_percent();
   stats.writes_delayed = impl().throttle.delayed();
   impl().counts.add_to(stats);
   stats.fetch_wait_us = impl().waited_us;

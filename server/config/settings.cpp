@@ -264,6 +264,7 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
 void complete(Settings& settings) {
   settings.cache.database_keys = stored_prefixes("database_keys", settings.cache.database_keys);
   settings.cache.session_keys = stored_prefixes("session_keys", settings.cache.session_keys);
+  settings.cache.kept_keys = stored_prefixes("kept_keys", settings.cache.kept_keys);
   if (!settings.password_file.empty()) {
     if (!settings.password.empty()) throw std::invalid_argument{"set password or password_file, not both"};
     settings.password = read_password(settings.password_file);

@@ -57,7 +57,8 @@ bool Keyspace::is_session(std::string_view key) const {
 }
 
 std::string Keyspace::name_to_log(std::string_view key) const {
-  const std::ptrdiff_t listed = longest_match(options_.session_keys, key);
+  const std::ptrdiff_t listed =
+      std::max(longest_match(options_.session_keys, key), longest_match(options_.kept_keys, key));
   const std::string name =
       in_quotes(client_key(listed < 0 ? key : key.substr(0, static_cast<std::size_t>(listed))));
   return (listed < 0 ? "" : "with the prefix ") + name + " in database " + std::to_string(database_of(key));
@@ -65,9 +66,10 @@ std::string Keyspace::name_to_log(std::string_view key) const {
 
 void Keyspace::require_sessions(std::span<const std::string_view> keys) const {
   for (const std::string_view key : keys) {
-    if (is_session(key) && cache_.presence(key) == KeyPresence::withheld)
+    if ((is_session(key) || longest_match(options_.kept_keys, key) >= 0) &&
+        cache_.presence(key) == KeyPresence::withheld)
       throw CommandError{
-          "TRYAGAIN the session is from a snapshot that is not confirmed yet; start the missing servers"};
+          "TRYAGAIN the key is from a snapshot that is not confirmed yet; start the missing servers"};
   }
 }
 

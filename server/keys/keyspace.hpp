@@ -30,7 +30,7 @@ class Keyspace {
 
   /// Throws CommandError if a changed key is too long. Called before any of the changes is written.
   static void check_keys(const DraftsByKey& drafts);
-  /// Throws TRYAGAIN if one of the keys is a withheld session, because a miss would log its user out.
+  /// Throws TRYAGAIN if one of the keys is a withheld session or kept key, because a miss would log its user out.
   void require_sessions(std::span<const std::string_view> keys) const;
   [[nodiscard]] bool is_session(std::string_view key) const;
   /// Returns the words for a key in the log. A listed key's id may be a secret, so only its prefix appears.

@@ -197,7 +197,8 @@ class Cache(Constructible, Reading, Loading, Atomic):
         """Returns the busiest kinds of keys, with their hit ratios, and the 20 hottest keys."""
         kinds, keys, prefixes = self._node().usage()
         return _records.Usage(kinds=[*map(_records.KindUsage, kinds)],
-                              hot_keys=[*map(_records.KeyUsage, keys)], prefixes=[*map(_records.PrefixUsage, prefixes)])
+                              hot_keys=[*map(_records.KeyUsage, keys)],
+                              prefixes=[*map(_records.PrefixUsage, prefixes)])
 
     def why(self, key: Key) -> _records.Why:
         """Explains which write of `key` won on this node and how it came, or why `get` misses."""

@@ -32,6 +32,7 @@ struct Problem {
   ///   - `neighbour_unlinked`: a neighbour that listens is heard of through others, but has no working link.
   ///   - `stands_aside`: this member has a wrong clock, is far behind, or lacks data after an emptying or a
   ///     stalled copy, and a neighbour can take its callers.
+  ///   - `kept_full`: the values of `Options::kept_keys` take half of the capacity, and may be evicted.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };

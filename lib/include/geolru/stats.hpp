@@ -124,6 +124,8 @@ struct Stats : Counters {
   /// Estimates how long a cut may last, at this node's recent rate of new keys, before the other side has to
   /// drop values at the heal. It is 49 days if there is no such limit. See `Options::reserve_bytes`.
   std::chrono::milliseconds cut_tolerance{};
+  /// How much of their half of the capacity the values of `Options::kept_keys` take. Above 100, they are evicted.
+  std::size_t kept_percent = 0;
 };
 
 }  // namespace geolru
