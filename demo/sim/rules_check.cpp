@@ -16,6 +16,8 @@ constexpr Ms application_ttl{300'000}, period{4'000};
 /// Covers the skew of the clocks, the queries, the wide-area hops and the pace of a sweep.
 constexpr Us allowance = 1500ms;
 constexpr std::size_t cached_rows = 24;
+/// Half of the entries of a full member.
+constexpr std::size_t kept_keys_max = 75;
 
 enum class Fault : std::uint8_t { none, cut, outage, freeze, restart, lost_member };
 
@@ -50,6 +52,7 @@ class RulesCheck {
       spec.store.key_rules.period = period;
       if (i < faults_.nodes) spec.store.key_rules.add("row", crdt::KeyRule::database);
       if (i < faults_.nodes) spec.store.key_rules.add("session", crdt::KeyRule::session);
+      if (i < faults_.nodes && has_kept_keys()) spec.store.key_rules.add("idle", crdt::KeyRule::none);
       world_.add(spec);
     }
     for (NodeId node = 0; node < world_.size_with_followers(); ++node) world_.start(node);
@@ -89,6 +92,8 @@ class RulesCheck {
   using Then = std::function<void(const crdt::BlockRef&)>;
 
   [[nodiscard]] bool is_full() const { return faults_.capacities[0].entries < 1'000; }
+
+  [[nodiscard]] bool has_kept_keys() const { return faults_.seed % 8 != 7; }
 
   // -- Faults ----------------------------------------------------------------------------------------
 
@@ -244,7 +249,8 @@ class RulesCheck {
   }
 
   void add_bystander(NodeId node) {
-    const std::string key = random_.pick({"row:calm", "other"}) + std::to_string(bystanders_.size());
+    std::string key = random_.pick({"row:calm", "other"}) + std::to_string(bystanders_.size());
+    if (has_kept_keys() && key.starts_with("other") && kept_keys_++ < kept_keys_max) key = "idle" + key;
     bystanders_.push_back({key, world_.now()});
     set(node, key, "kept");
   }
@@ -263,13 +269,13 @@ class RulesCheck {
         "row" + std::to_string(row) + " lacks the commit at " + std::to_string(lacked->count()) + " us");
   }
 
-  /// A full member may evict a value, but nothing else may take it away.
+  /// A full member may evict a value that is not kept, but nothing else may take it away.
   void expect_kept(const std::string& key, const char* rule) {
     ++checked_;
     for (NodeId node = 0; node < world_.size(); ++node) {
       const auto held = world_.store(node).peek(world_.hash(key));
       const bool has_ended = held && (held->meta.deleted || held->meta.expires() <= world_.wall(node));
-      if (has_ended || (!is_full() && !world_.look_up(node, key)))
+      if (has_ended || ((!is_full() || key.starts_with("idle")) && !world_.look_up(node, key)))
         callers_.fail(rule, node, key + " is lost");
     }
   }
@@ -317,6 +323,7 @@ class RulesCheck {
   std::vector<std::vector<Us>> commits_{cached_rows};
   std::vector<Session> sessions_;
   std::vector<Bystander> bystanders_;
+  std::size_t kept_keys_ = 0;
   std::uint64_t checked_ = 0;
 };
 

@@ -1,10 +1,10 @@
-// demo/sim/rules_check.hpp – checks `database_keys` and `session_keys` with an application that only gets,
+// demo/sim/rules_check.hpp – checks the three lists of keys with an application that only gets,
 // sets and erases, on members and followers.
 //
 // Outside a fault and the recovery from it, no row is served that lacks a commit of more than a period ago.
 // No session outlives its logout, and a reused id can log in again. Every other value is a bystander, and
 // must stay. A row has two excuses: the sweep, if it was set around a cut, and the short life, if just after
-// its erase.
+// its erase. Nobody reads the kept keys, and every member must hold them all, although new keys flood it.
 #pragma once
 
 #include <cstdint>
