@@ -115,7 +115,7 @@ class Draft {
   void set_lifetime(Lifetime lifetime);
   /// An erase that `is_save` does not log a session out.
   void erase(bool is_save = false);
-  /// Makes the key look absent, without a change to commit. See `SeenKeys::hides`.
+  /// Makes the key look absent, without a change to commit. See SeenKeys.
   void hide() {
     erase();
     change_ = Change::none;

@@ -25,7 +25,7 @@ class Drafts {
     if (is_read && !fetches_.knows(key)) unfetched_.emplace_back(key);
     Draft& draft = insert(key, fetches_.entry(key));
     if (seen_ == nullptr) return draft;
-    if (seen_->hides(key)) draft.hide();
+    if (seen_->hidden().contains(key)) draft.hide();
     if (const Expired* const expired = draft.exists() ? nullptr : seen_->find_expired(key))
       draft.pretend(*expired);
     return draft;

@@ -28,7 +28,7 @@ class SeenKeys {
   using Keys = std::set<std::string, std::less<>>;
   /// Returns the keys that are still hidden, which the caller must erase.
   [[nodiscard]] Keys end() { return std::exchange(*this, {}).hidden_; }
-  [[nodiscard]] bool hides(std::string_view key) const { return hidden_.contains(key); }
+  [[nodiscard]] const Keys& hidden() const { return hidden_; }
   [[nodiscard]] bool is_active() const { return bytes_max_ != 0; }
 
   /// Notes the state in which a command has left a key.

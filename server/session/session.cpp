@@ -406,6 +406,7 @@ void Session::start_job(Job job) {
   if (node_.jobs.size() >= jobs_max)
     throw CommandError{"ERR " + std::to_string(jobs_max) +
                        " clients are in KEYS, SCAN, DBSIZE or RANDOMKEY; try again"};
+  for (const std::string& key : client.seen.hidden()) node_.keyspace.erase_as_save(client, key);
   auto work = [&node = node_, id = client.id, protocol = client.protocol,
                write_reply = std::move(job)](const std::stop_token& stop) {
     const auto out = std::make_shared<Buffer>();

@@ -121,7 +121,8 @@ std::size_t Session::serve_rewrites(std::string_view input) {
       break;
     const std::string_view key = stored_key(arguments[1]);
     // Only `run_when_gathered` can pretend that a key is there or gone, and tell a save from a logout.
-    if (client.seen.is_ending(key) || client.seen.hides(key) || is_saved_later(key, request)) break;
+    if (client.seen.is_ending(key) || client.seen.hidden().contains(key) || is_saved_later(key, request))
+      break;
     constexpr auto access = KeyLocks::Access::proposal;
     if (end == 0 ? holds_back(key, access) : !node_.locks.allows(client.id, key, access)) break;
     if (!overlap_.add(*command, arguments, key)) break;

@@ -130,6 +130,10 @@ class Generator:
         words[0] = self.pick(words[0], words[0].lower())
         return [word if isinstance(word, bytes) else str(word).encode() for word in words]
 
+    def commands(self):
+        commands = [self.command() for _ in range(self.pick(1, 3, 40))]
+        return [each for words in commands for each in with_preparation(words)]
+
 
 def with_preparation(words):
     """Returns the command behind those that keep it clear of known differences."""
@@ -168,15 +172,34 @@ def redis(world):
         yield eventually(connect, "Redis")
 
 
-@pytest.mark.parametrize("protocol", [2, 3])
-def test_replies_equal_those_of_redis(world, redis, protocol, pytestconfig):
-    generator = Generator(pytestconfig.getoption("seed"), protocol)
-    geolru = world.start("--max-ttl", "49d").connect(protocol)
+class SessionGenerator(Generator):
+    """Ends each logout before the next command, so that no save may be dropped. Transactions are frequent."""
+
+    REOPEN = (b"if redis.call('SETNX', KEYS[1], 1) == 1 then "
+              b"redis.call('DEL', KEYS[1]) redis.call('HSET', KEYS[1], '~', 1) end")
+    OF_UNNAMED_KEYS = (b"FLUSHDB", b"FLUSHALL", b"SELECT", b"EVAL", b"COPY", b"MULTI", b"EXEC", b"DISCARD")
+
+    def command_but(self, names):
+        while (words := self.command())[0].upper() in names or (words[0].upper() == b"COPY" and len(words) > 4):
+            pass
+        return with_preparation(words)
+
+    def commands(self):
+        commands = self.command_but([b"MULTI"])
+        if self.random.random() < 0.3:
+            queued = [each for _ in range(self.pick(2, 10, 30)) for each in self.command_but(self.OF_UNNAMED_KEYS)]
+            commands = [[b"MULTI"], *queued, [b"EXEC"]]
+        return commands + [each for key in KEYS for each in ([b"EVAL", self.REOPEN, b"1", key], [b"HDEL", key, b"~"])]
+
+
+@pytest.mark.parametrize("protocol, has_sessions", [(2, False), (3, False), (3, True)])
+def test_replies_equal_those_of_redis(world, redis, protocol, has_sessions, pytestconfig):
+    generator = (SessionGenerator if has_sessions else Generator)(pytestconfig.getoption("seed"), protocol)
+    geolru = world.start("--max-ttl", "49d", *(["--session-keys", "*"] if has_sessions else [])).connect(protocol)
     redis("HELLO", protocol)
     history, queued, differences = [], [], []
     while len(history) < pytestconfig.getoption("commands") and not differences:
-        commands = [generator.command() for _ in range(generator.pick(1, 3, 40))]
-        commands = [each for words in commands for each in with_preparation(words)]
+        commands = generator.commands()
         for each in (geolru, redis):
             each.send(b"".join(encode(*words) for words in commands))
         for words in commands:
