@@ -230,6 +230,7 @@ lib_tests = files(
   'lib/scan_test.cpp',
   'lib/snapshot_test.cpp',
   'lib/source_time_test.cpp',
+  'lib/kept_keys_test.cpp',
   'lib/key_rules_test.cpp',
   'lib/start_warnings_test.cpp',
   'lib/threads_test.cpp',

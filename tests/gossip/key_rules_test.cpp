@@ -143,6 +143,31 @@ TEST_CASE_METHOD(ForgetfulPair, "rules: the set of a forgotten session loses to 
   CHECK(wires.get(other, "session") == "-");
 }
 
+TEST_CASE("sessions: a save beats a later touch although both renew, and a logout beats both", "[rules]") {
+  Setup setup = roomy();
+  setup.store.max_ttl = 160s;
+  setup.store.key_rules.add("session", geolru::crdt::KeyRule::session);
+  Wires wires;
+  Wires::Node& one = wires.add(setup);
+  Wires::Node& other = wires.add(joining({&one}, setup));
+  one.store->set("session", "old", 159s, wires.wall(one));
+  wires.run(20s);
+  wires.cut(one, other);
+  const bool logs_out = GENERATE(false, true);
+  if (!logs_out) one.store->set("session", "new", 159s, wires.wall(one));
+  if (logs_out) wires.erase(one, "session");
+  wires.run(1s);
+  const geolru::crdt::Operation touch{.key = "session",
+                                      .action = geolru::crdt::Operation::Action::expire,
+                                      .ttl = 159s,
+                                      .renewal = geolru::crdt::Renewal::full};
+  REQUIRE(other.store->execute(touch, {}, wires.wall(other)).outcome == geolru::crdt::Outcome::written);
+  if (logs_out) other.store->set("session", "new", 159s, wires.wall(other));
+  wires.heal();
+  wires.run(5s);
+  CHECK(wires.get(other, "session") == (logs_out ? "-" : "new"));
+}
+
 TEST_CASE_METHOD(TwoRegionsWithRows, "sweep: members warn if their lists differ", "[rules]") {
   CHECK_FALSE(near.logged("has other database_keys"));
   const Wires::Node& plain = wires.add(joining({&near}));

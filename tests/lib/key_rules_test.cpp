@@ -45,7 +45,8 @@ TEST_CASE_METHOD(Ruled, "rules: a backdated row keeps its stale period, and has 
   CHECK(cache.peek("row:3")->expires - cache.peek("row:3")->written < 1h);
 }
 
-TEST_CASE_METHOD(Ruled, "rules: every kind of set is dropped for 10 s after a logout, however often it comes",
+TEST_CASE_METHOD(Ruled,
+                 "rules: every kind of save is dropped for 10 s after a logout, however often it comes",
                  "[rules]") {
   const std::string key = "user:session:1";
   const auto again = [](std::optional<std::string_view>) { return std::optional<std::string>{"in"}; };
@@ -58,12 +59,19 @@ TEST_CASE_METHOD(Ruled, "rules: every kind of set is dropped for 10 s after a lo
   cache.set(key, "in");
   cache.set(key, "in", {.tags = {"sessions"}});
   cache.update(key, again);
-  CHECK(cache.add(key, "in"));
+  CHECK(cache.swap(key, std::nullopt, {.kind = EntryChange::Kind::amend, .value = "in"}).outcome ==
+        Decided::Outcome::written);
   CHECK_FALSE(cache.contains(key));
   CHECK(cache.stats().session_sets_dropped == 4);
   clock->advance(1s);
   cache.set(key, "again");
   CHECK(cache.contains(key));
+}
+
+TEST_CASE_METHOD(Ruled, "rules: an add is never dropped", "[rules]") {
+  cache.erase("user:session:1_LOCK");
+  CHECK(cache.add("user:session:1_LOCK", "mine"));
+  CHECK_FALSE(cache.add("user:session:1_LOCK", "rival"));
 }
 
 TEST_CASE_METHOD(Ruled, "rules: the longest prefix of both lists wins", "[rules]") {

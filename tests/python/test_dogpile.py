@@ -69,6 +69,16 @@ def test_the_mutex_holds_between_nodes_and_a_lapsed_one_frees_no_other(seed):
     third.release()
 
 
+@pytest.mark.parametrize("name", ["database_keys", "session_keys"])
+def test_a_list_of_all_keys_leaves_the_mutex_alone(name):
+    backend = region_of(**{name: "*"}).backend
+    mutex = backend.get_mutex("key")
+    assert mutex.acquire(False)
+    mutex.release()
+    assert mutex.acquire(False) and not backend.get_mutex("key").acquire(False)
+    assert backend.cache.ttl("geolru.dogpile.lock:default:key") > 10
+
+
 def test_a_value_that_is_too_large_replaces_the_old_one_by_a_miss(seed):
     region = region_of(seeds=seed)
     region.set("large", "old")

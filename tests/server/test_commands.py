@@ -216,6 +216,12 @@ def test_a_client_that_has_shut_down_its_side_gets_all_replies(client):
     assert client.is_closed()
 
 
+def test_a_busy_session_is_logged_without_its_id(world):
+    server = world.start("--session-keys", "s:")
+    server.connect().pipeline([["HSET", "s:secret", number, "." * 10_000] for number in range(100)])
+    assert 'the hash with the prefix "s:" in database 0' in server.log() and "s:secret" not in server.log()
+
+
 def test_only_a_hash_whose_rewrites_send_much_is_logged(server, client):
     client.pipeline([["HSET", f"small:{number // 2}", number, "." * 10_000] for number in range(400)])
     assert "rewrites" not in server.log()

@@ -180,22 +180,27 @@ class SessionGenerator(Generator):
     OF_UNNAMED_KEYS = (b"FLUSHDB", b"FLUSHALL", b"SELECT", b"EVAL", b"COPY", b"MULTI", b"EXEC", b"DISCARD")
 
     def command_but(self, names):
-        while (words := self.command())[0].upper() in names or (words[0].upper() == b"COPY" and len(words) > 4):
-            pass
+        words = self.command()
+        while words[0].upper() in names or (words[0].upper() == b"COPY" and len(words) > 4):
+            words = self.command()
         return with_preparation(words)
 
     def commands(self):
         commands = self.command_but([b"MULTI"])
         if self.random.random() < 0.3:
-            queued = [each for _ in range(self.pick(2, 10, 30)) for each in self.command_but(self.OF_UNNAMED_KEYS)]
+            count = self.pick(2, 10, 30)
+            queued = [each for _ in range(count) for each in self.command_but(self.OF_UNNAMED_KEYS)]
             commands = [[b"MULTI"], *queued, [b"EXEC"]]
-        return commands + [each for key in KEYS for each in ([b"EVAL", self.REOPEN, b"1", key], [b"HDEL", key, b"~"])]
+        for key in KEYS:
+            commands += [b"EVAL", self.REOPEN, b"1", key], [b"HDEL", key, b"~"]
+        return commands
 
 
 @pytest.mark.parametrize("protocol, has_sessions", [(2, False), (3, False), (3, True)])
 def test_replies_equal_those_of_redis(world, redis, protocol, has_sessions, pytestconfig):
     generator = (SessionGenerator if has_sessions else Generator)(pytestconfig.getoption("seed"), protocol)
-    geolru = world.start("--max-ttl", "49d", *(["--session-keys", "*"] if has_sessions else [])).connect(protocol)
+    lists = ["--session-keys", "*"] if has_sessions else []
+    geolru = world.start("--max-ttl", "49d", *lists).connect(protocol)
     redis("HELLO", protocol)
     history, queued, differences = [], [], []
     while len(history) < pytestconfig.getoption("commands") and not differences:

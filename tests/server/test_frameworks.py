@@ -62,6 +62,13 @@ def test_a_lock_has_one_holder_and_is_released(shared_world, region, command, ta
     assert region[0].connect()("KEYS", "*") == []
 
 
+def test_the_session_handler_of_php_saves_each_update_under_its_lock(world):
+    servers = world.start_region(3, "--fetch-timeout", "10s", "--session-keys", "PHPREDIS_SESSION:")
+    command = ["php", CLIENTS / "php_sessions.php"]
+    assert successes(world, servers, command, "php sessions") == sum(range(1, 61))
+    assert servers[0].connect()("GET", "PHPREDIS_SESSION:4f1c") == b"count|i:60;"
+
+
 def test_the_cache_of_laravel_adds_each_key_once(shared_world, region):
     assert successes(shared_world, region, PHP, "laravel cache") == 60
 

@@ -1,4 +1,4 @@
-"""database_keys and session_keys, for clients that only GET, SET and DEL."""
+"""The three lists of keys, as Redis clients see them."""
 import time
 
 import pytest
@@ -40,8 +40,9 @@ def test_commands_keep_their_answers(world):
 def test_a_lock_under_a_session_prefix_has_one_holder_right_after_its_release(world):
     clients = [server.connect() for server in world.start_region(3, "--session-keys", "s:")]
     script = "redis.call('SET', KEYS[1], 1) return redis.call('SETNX', KEYS[2], 'mine')"
-    takes = (["SET", "s:lock", "mine", "NX", "EX", 30], ["SETNX", "s:lock", "mine"], ["MSETNX", "a", 1, "s:lock", "mine"],
-             ["EVAL", "return redis.call('SETNX', KEYS[1], 'mine')", 1, "s:lock"], ["EVAL", script, 2, "a", "s:lock"])
+    takes = (["SET", "s:lock", "mine", "NX", "EX", 30], ["SETNX", "s:lock", "mine"],
+             ["EVAL", "return redis.call('SETNX', KEYS[1], 'mine')", 1, "s:lock"],
+             ["MSETNX", "a", 1, "s:lock", "mine"], ["EVAL", script, 2, "a", "s:lock"])
     for take in takes:
         for own, other in zip(clients, clients[1:] + clients[:1]):
             own("DEL", "a", "s:lock")
@@ -52,7 +53,8 @@ def test_a_lock_under_a_session_prefix_has_one_holder_right_after_its_release(wo
 @pytest.mark.parametrize("size", [1, 3])
 def test_removing_the_last_field_is_no_logout(world, size):
     clients = [server.connect() for server in world.start_region(size, "--session-keys", "s:")]
-    for remove in ["HDEL", "s:1", "cart"], ["EVAL", "redis.call('SET', 'a', 1) return redis.call('HDEL', 's:1', 'cart')", 0]:
+    script = "redis.call('SET', 'a', 1) return redis.call('HDEL', 's:1', 'cart')"
+    for remove in ["HDEL", "s:1", "cart"], ["EVAL", script, 0]:
         for client in clients:
             assert client("HSET", "s:1", "cart", 1) == 1 and client(*remove) == 1
             assert [each("EXISTS", "s:1") for each in clients] == [0] * size
@@ -72,10 +74,22 @@ def test_an_erase_and_a_write_in_one_transaction_are_a_save(world, size):
         client("HSET", key, "old", 1)
         assert transaction(client, *replace) == [1, [], 1, 1] and client("HKEYS", key) == [b"new"]
         assert transaction(client, ["UNLINK", key], ["DEL", key], ["SET", key, 2]) == [1, 0, "OK"]
-        assert transaction(client, ["GETDEL", key], ["SET", key, 3]) == [b"2", "OK"] and client("GET", key) == b"3"
+        assert transaction(client, ["GETDEL", key], ["SET", key, 3]) == [b"2", "OK"]
+        assert client("GET", key) == b"3"
         # These writes store nothing, so the erase is a logout after all.
         assert transaction(client, ["DEL", key], ["SET", key, 4, "XX"], ["EXPIRE", key, 60]) == [1, None, 0]
         assert transaction(client, *replace) == [0, [], 1, 0] and client("EXISTS", key) == 0
+
+
+def test_the_matches_of_each_item_are_counted(world):
+    path = world.folder / "lists.toml"
+    path.write_text('session_keys = ["[s]"]\nkept_keys = ["db2/a:, b:"]\n')
+    server = world.start("--config", path, "--http", "any")
+    client = server.connect()
+    client.pipeline([["SET", "[s]1", 1], ["SET", "s1", 1], ["SELECT", 2], ["SET", "a:1", 1], ["SET", "a:2", 1]])
+    assert [item[1::2] for item in client("GEOLRU.USAGE")[-1]] == [
+        [b"session_keys", b"[s]", 0, 1], [b"kept_keys", b"a:", 2, 2], [b"kept_keys", b"b:", 0, 0]]
+    assert server.metric('prefix_matches_total{list="kept_keys",prefix="b:"}') == 0
 
 
 def test_a_cut_of_an_aged_cluster_costs_only_the_rows_that_were_set_in_it(pytestconfig, tmp_path):
