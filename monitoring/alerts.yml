@@ -108,6 +108,15 @@ groups:
           summary: "{{ $labels.instance }} has used three quarters of its reserve for an absent peer"
           description: Once the reserve is full, that peer drops values when it returns. End the cut, or write fewer new keys.
 
+      - alert: GeolruKeptKeysFilling
+        expr: geolru_kept_percent > 80
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The kept keys of {{ $labels.instance }} fill {{ $value }} % of their room"
+          description: Above 100 %, other keys evict them. Raise the capacity of every member, or shorten their TTLs.
+
       - alert: GeolruSourceBehind
         expr: geolru_problem{code="source_behind"} == 1
         for: 3m

@@ -10,6 +10,7 @@ tests:
       - {series: 'geolru_problem{instance="a", code="reserve_low"}', values: 0 1 0 1x20}
       - {series: 'geolru_problem{instance="a", code="stands_aside"}', values: 0 0 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1}
       - {series: 'geolru_staleness_seconds{instance="a", region="west"}', values: 0 90 0 120x20}
+      - {series: 'geolru_kept_percent{instance="a"}', values: 70 90 70 85x20}
       - {series: 'geolru_loads_total{instance="a"}', values: 0+100x23}
       - {series: 'geolru_loads_failed_total{instance="a"}', values: 0+1x3 53+50x19}
       - {series: 'geolru_verify_mismatches_total{instance="a"}', values: 0x9 1x13}
@@ -31,6 +32,7 @@ tests:
           - {labels: '{alertname="GeolruRegionStale"}', value: 1}
           - {labels: '{alertname="GeolruStandsAside"}', value: 1}
           - {labels: '{alertname="GeolruReserveLow"}', value: 1}
+          - {labels: '{alertname="GeolruKeptKeysFilling"}', value: 1}
           - {labels: '{alertname="GeolruSourceBehind"}', value: 1}
           - {labels: '{alertname="GeolruLoadsFailing"}', value: 1}
           - {labels: '{alertname="GeolruEntriesDifferFromSource"}', value: 1}
