@@ -106,6 +106,32 @@ TEST_CASE("acknowledgements: a node with room counts only once it has a large va
       500ms));
 }
 
+TEST_CASE("acknowledgements: with two copies, only a large write's own confirmation awaits a copy",
+          "[stream]") {
+  Setup setup = roomy();
+  setup.engine.copies = 2;
+  TwoRegions cluster{3, 1ms, setup};
+  Wires& wires = cluster.wires;
+  Wires::Node& writer = *cluster.eu[0];
+  const auto is_copied = [&] {
+    return std::ranges::any_of(cluster.eu, [&](const Wires::Node* node) {
+      return node != &writer && node->store->get("large", wires.wall(*node));
+    });
+  };
+  REQUIRE(!wires.wait(writer, {wires.set(writer, "large", std::string(4 << 20, 'x'))}));
+  REQUIRE(!wires.wait(writer, {wires.set(writer, "small", "value")}));
+  wires.run(3 * wires.latency);
+  REQUIRE(writer.confirmed.size() == 1);
+  REQUIRE_FALSE(is_copied());
+  const int stalls = GENERATE(0, 1, 2);
+  for (int i = 1; i <= stalls; ++i) wires.stall(writer, *cluster.eu[static_cast<std::size_t>(i)]);
+  REQUIRE(wires.run_until([&] { return writer.confirmed.size() == 2 || is_copied(); }, 300ms));
+  CHECK(is_copied() == (stalls != 2));
+  wires.run(2 * wires.latency);
+  REQUIRE(writer.confirmed.size() == 2);
+  CHECK(writer.confirmed.back().is_everywhere == (stalls != 2));
+}
+
 TEST_CASE("acknowledgements: a large value that was superseded or declined is not awaited", "[stream]") {
   const bool has_room = GENERATE(true, false);
   Wires wires;

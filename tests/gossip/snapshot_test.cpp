@@ -272,6 +272,19 @@ TEST_CASE("snapshot: the order of use survives, and a smaller cache loads the mo
   CHECK(after.peek(after.hash(std::to_string(hot))));  // A skipped value leaves its version.
 }
 
+TEST_CASE("snapshot: a smaller cache loads all kept values, although they are the oldest", "[snapshot]") {
+  crdt::Store before{snapshot_store(), saver};
+  for (int i = 0; i < 4'000; ++i)
+    before.set((i < 400 ? "kept" : "page") + std::to_string(i), "v", 1h, saved_at - 1min);
+  crdt::StoreOptions smaller = snapshot_store(1'000);
+  smaller.key_rules.add("kept", crdt::KeyRule::none);
+  crdt::Store after{smaller, Origin{8}};
+  restore_from(snapshot_of(before), after);
+  CHECK(after.kept_percent() == 80);
+  CHECK(after.stats().live > 950);
+  CHECK(after.check().empty());
+}
+
 TEST_CASE("snapshot: it is written in small pieces, whatever its size", "[snapshot]") {
   crdt::Store before{snapshot_store(0, 64 << 20), saver}, after{snapshot_store(0, 64 << 20), Origin{8}};
   for (int i = 0; i < 2'000; ++i) before.set(std::to_string(i), std::string(1'000, 'v'), 1h, saved_at);
