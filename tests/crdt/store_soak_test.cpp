@@ -11,14 +11,20 @@ namespace {
 constexpr std::size_t capacity = std::size_t{32} << 20;
 constexpr std::uint64_t keys = 400'000;
 
+/// With an odd seed, about half of the keys are kept, so that they reach their limit and fall below it.
+StoreOptions options_for(std::uint64_t seed) {
+  StoreOptions options{.capacity_bytes = capacity,
+                       .shards = std::size_t{1} << seed % 4,
+                       .eviction = seed % 3 == 0 ? Eviction::sieve : Eviction::lru};
+  if (seed % 2 == 0) return options;
+  for (const char* prefix : {"1", "2"}) options.key_rules.add(prefix, KeyRule::none);
+  if (seed % 3 == 1) options.eviction = Eviction::s3fifo;
+  return options;
+}
+
 class Soak {
  public:
-  explicit Soak(std::uint64_t seed)
-      : random_{seed},
-        store_{{.capacity_bytes = capacity,
-                .shards = std::size_t{1} << seed % 4,
-                .eviction = seed % 3 == 0 ? Eviction::sieve : Eviction::lru},
-               Origin{7}} {}
+  explicit Soak(std::uint64_t seed) : random_{seed}, store_{options_for(seed), Origin{7}} {}
 
   /// Writes of one kind, with a walk and sweeps in between; then a blow.
   void run_phase() {
@@ -131,6 +137,7 @@ TEST_CASE("soak: a large store serves only latest writes, keeps its bounds, and 
           "[store][slow]") {
   SECTION("the blocks of a life that is over lie in all areas") { soak(0); }
   SECTION("sizes change after rounds of compaction that gained nothing") { soak(6); }
+  SECTION("kept values fill their half") { soak(11); }
 }
 
 TEST_CASE("soak: thirty more seeds", "[.][soak]") { soak(GENERATE(range(7U, 37U))); }
