@@ -248,16 +248,11 @@ Ref node_count(Node& node, Arguments arguments) {
 }
 
 void define_atomic(PyObject* module) {
-  static PyMethodDef of_pending[] = {entry<pending_has_ended>("has_ended"),
-                                     entry<pending_wait>("wait"),
-                                     entry<pending_listen>("listen"),
-                                     entry<pending_result>("result"),
-                                     entry<pending_token>("token"),
-                                     entry<pending_fetched>("fetched"),
-                                     {}};
-  static PyMethodDef of_entry[] = {entry<entry_data>("data"), {}};
-  Box<SharedPending>::define(module, "geolru._core.Pending", of_pending);
-  Box<FetchedEntry>::define(module, "geolru._core.Entry", of_entry);
+  Box<SharedPending>::define(
+      module, "geolru._core.Pending",
+      {entry<pending_has_ended>("has_ended"), entry<pending_wait>("wait"), entry<pending_listen>("listen"),
+       entry<pending_result>("result"), entry<pending_token>("token"), entry<pending_fetched>("fetched")});
+  Box<FetchedEntry>::define(module, "geolru._core.Entry", {entry<entry_data>("data")});
 }
 
 }  // namespace geolru::python

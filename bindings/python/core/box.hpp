@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <memory>
 #include <span>
+#include <vector>
 
 namespace geolru::python {
 
@@ -26,6 +27,11 @@ class Arguments {
 /// Adds a new type to the module, and returns it.
 PyTypeObject* add_type(PyObject* module, PyType_Spec spec);
 
+using Methods = std::vector<PyMethodDef>;
+/// Returns `methods` as the C API needs them: with an empty entry at the end, and valid until the process ends.
+[[nodiscard]] PyMethodDef* method_table(Methods methods);
+void add_functions(PyObject* module, Methods functions);
+
 /// True for types without locks, threads and descriptors.
 template <typename T>
 inline constexpr bool survives_fork = false;
@@ -40,8 +46,9 @@ struct Box {
 
   static inline PyTypeObject* type = nullptr;
 
-  static void define(PyObject* module, const char* name, PyMethodDef* methods) {
-    PyType_Slot slots[] = {{Py_tp_dealloc, reinterpret_cast<void*>(&destroy)}, {Py_tp_methods, methods}, {}};
+  static void define(PyObject* module, const char* name, Methods methods = {}) {
+    PyMethodDef* const table = method_table(std::move(methods));
+    PyType_Slot slots[] = {{Py_tp_dealloc, reinterpret_cast<void*>(&destroy)}, {Py_tp_methods, table}, {}};
     type = add_type(module, {name, sizeof(Box), 0, Py_TPFLAGS_DISALLOW_INSTANTIATION, slots});
   }
 

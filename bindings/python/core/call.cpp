@@ -267,26 +267,15 @@ std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptio
 }
 
 void define_call(PyObject* module) {
-  static PyMethodDef of_call[] = {
-      entry<call_hit>("hit"),
-      entry<call_sequel>("sequel"),
-      entry<call_wait>("wait"),
-      entry<call_listen>("listen"),
-      entry<call_close>("close"),
-      entry<call_result>("result"),
-      entry<call_has_timed_out>("has_timed_out"),
-      entry<call_is_verification>("is_verification"),
-      {},
-  };
-  static PyMethodDef of_promise[] = {
-      entry<promise_fulfil>("fulfil"),
-      entry<promise_fail>("fail"),
-      entry<promise_abandon>("abandon"),
-      entry<promise_note_caller_left>("note_caller_left"),
-      {},
-  };
-  Box<Call>::define(module, "geolru._core.Call", of_call);
-  Box<SharedPromise>::define(module, "geolru._core.Promise", of_promise);
+  Box<Call>::define(
+      module, "geolru._core.Call",
+      {entry<call_hit>("hit"), entry<call_sequel>("sequel"), entry<call_wait>("wait"),
+       entry<call_listen>("listen"), entry<call_close>("close"), entry<call_result>("result"),
+       entry<call_has_timed_out>("has_timed_out"), entry<call_is_verification>("is_verification")});
+  Box<SharedPromise>::define(
+      module, "geolru._core.Promise",
+      {entry<promise_fulfil>("fulfil"), entry<promise_fail>("fail"), entry<promise_abandon>("abandon"),
+       entry<promise_note_caller_left>("note_caller_left")});
 }
 
 }  // namespace geolru::python

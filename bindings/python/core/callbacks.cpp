@@ -108,9 +108,6 @@ Ref node_watch(Node& node, Arguments arguments) {
   return Box<Watching>::wrap(std::move(watching));
 }
 
-void define_watch(PyObject* module) {
-  static PyMethodDef methods[] = {{}};
-  Box<Watching>::define(module, "geolru._core.Watch", methods);
-}
+void define_watch(PyObject* module) { Box<Watching>::define(module, "geolru._core.Watch"); }
 
 }  // namespace geolru::python

@@ -76,11 +76,10 @@ void mailbox_close(SharedMailbox& mailbox, Arguments) { mailbox->close(); }
 }  // namespace
 
 void define_mailbox(PyObject* module) {
-  static PyMethodDef methods[] = {
-      entry<mailbox_fileno>("fileno"), entry<mailbox_take>("take"), entry<mailbox_close>("close"), {}};
-  static PyMethodDef functions[] = {entry<mailbox_create>("mailbox"), {}};
-  Box<SharedMailbox>::define(module, "geolru._core.Mailbox", methods);
-  if (PyModule_AddFunctions(module, functions) != 0) throw ErrorIsSet{};
+  Box<SharedMailbox>::define(
+      module, "geolru._core.Mailbox",
+      {entry<mailbox_fileno>("fileno"), entry<mailbox_take>("take"), entry<mailbox_close>("close")});
+  add_functions(module, {entry<mailbox_create>("mailbox")});
 }
 
 }  // namespace geolru::python

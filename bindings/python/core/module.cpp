@@ -61,6 +61,16 @@ Ref create_module() {
 
 }  // namespace
 
+PyMethodDef* method_table(Methods methods) {
+  static auto* const tables = new std::vector<Methods>;  // Python's threads may outlive static objects.
+  methods.emplace_back();
+  return tables->emplace_back(std::move(methods)).data();
+}
+
+void add_functions(PyObject* module, Methods functions) {
+  if (PyModule_AddFunctions(module, method_table(std::move(functions))) != 0) throw ErrorIsSet{};
+}
+
 PyTypeObject* add_type(PyObject* module, PyType_Spec spec) {
   auto* const type = reinterpret_cast<PyTypeObject*>(Ref{PyType_FromSpec(&spec)}.release());
   if (PyModule_AddType(module, type) != 0) throw ErrorIsSet{};

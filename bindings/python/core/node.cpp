@@ -142,7 +142,7 @@ void node_close(Node& node, Arguments) {
 }  // namespace
 
 void define_node(PyObject* module) {
-  static PyMethodDef methods[] = {
+  Methods methods{
       entry<node_get_many>("get_many"),
       entry<node_fetch_many>("fetch_many"),
       entry<node_hit>("hit"),
@@ -183,9 +183,8 @@ void define_node(PyObject* module) {
       entry<node_drain>("drain"),
       entry<node_forgo_snapshot>("forgo_snapshot"),
       entry<node_close>("close"),
-      {},
   };
-  Box<Node>::define(module, "geolru._core.Node", methods);
+  Box<Node>::define(module, "geolru._core.Node", std::move(methods));
 }
 
 }  // namespace geolru::python

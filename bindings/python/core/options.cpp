@@ -139,28 +139,17 @@ Ref options_open(Options& given, Arguments arguments) {
 }  // namespace
 
 void define_options(PyObject* module) {
-  static PyMethodDef methods[] = {
-      entry<options_set>("set"),
-      entry<options_add_secret>("add_secret"),
-      entry<options_set_clock>("set_clock"),
-      entry<options_read_environment>("read_environment"),
-      entry<options_check>("check"),
-      entry<options_summary>("summary"),
-      entry<options_mismatch>("mismatch"),
-      entry<options_open>("open"),
-      {},
-  };
-  static PyMethodDef functions[] = {
-      entry<options_create>("options"),
-      entry<clock_create>("clock"),
-      entry<options_describe>("describe_options"),
-      entry<options_parse_duration>("parse_duration"),
-      {},
-  };
-  static PyMethodDef of_clock[] = {entry<clock_advance>("advance"), entry<clock_elapsed>("elapsed"), {}};
-  Box<SharedClock>::define(module, "geolru._core.Clock", of_clock);
-  Box<Options>::define(module, "geolru._core.Options", methods);
-  if (PyModule_AddFunctions(module, functions) != 0) throw ErrorIsSet{};
+  Box<SharedClock>::define(module, "geolru._core.Clock",
+                           {entry<clock_advance>("advance"), entry<clock_elapsed>("elapsed")});
+  Box<Options>::define(
+      module, "geolru._core.Options",
+      {entry<options_set>("set"), entry<options_add_secret>("add_secret"),
+       entry<options_set_clock>("set_clock"), entry<options_read_environment>("read_environment"),
+       entry<options_check>("check"), entry<options_summary>("summary"), entry<options_mismatch>("mismatch"),
+       entry<options_open>("open")});
+  add_functions(
+      module, {entry<options_create>("options"), entry<clock_create>("clock"),
+               entry<options_describe>("describe_options"), entry<options_parse_duration>("parse_duration")});
 }
 
 }  // namespace geolru::python

@@ -103,14 +103,10 @@ Ref shelf_reuse_call(Arguments arguments) {
 }  // namespace
 
 void define_shelf(PyObject* module) {
-  static PyMethodDef methods[] = {{}};
-  static PyMethodDef functions[] = {
-      entry<witness_create>("witness"),      entry<witness_is_held>("is_held"),
-      entry<shelf_call_of>("call_of"),       entry<shelf_reuse_key>("reuse_key"),
-      entry<shelf_reuse_call>("reuse_call"), {},
-  };
-  Box<Witness>::define(module, "geolru._core.Witness", methods);
-  if (PyModule_AddFunctions(module, functions) != 0) throw ErrorIsSet{};
+  Box<Witness>::define(module, "geolru._core.Witness");
+  add_functions(module, {entry<witness_create>("witness"), entry<witness_is_held>("is_held"),
+                         entry<shelf_call_of>("call_of"), entry<shelf_reuse_key>("reuse_key"),
+                         entry<shelf_reuse_call>("reuse_call")});
 }
 
 }  // namespace geolru::python
