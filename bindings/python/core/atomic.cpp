@@ -136,8 +136,6 @@ Ref pending_fetched(SharedPending& pending, Arguments) {
   });
 }
 
-}  // namespace
-
 /// Begins a fetch. Arguments: the keys, the reach or None, and the timeout of a checked fetch or None.
 Ref node_fetch_many(Node& node, Arguments arguments) {
   const std::vector<std::string_view> keys = keys_of(arguments[0]);
@@ -147,11 +145,6 @@ Ref node_fetch_many(Node& node, Arguments arguments) {
     const auto finish = [pending](std::vector<Checked> all) { pending->finish({.fetched = std::move(all)}); };
     node.cache().fetch_many_checked_async(keys, timeout, finish, options, &pending->hits);
   });
-}
-
-Ref Node::confirmed(WriteToken token) {
-  if (confirms_writes_ && !follows_) without_gil([&] { return cache_->confirm(token); });
-  return to_python(token);
 }
 
 /// Begins a set or erase. Arguments: the key; the value, or None to erase the key; and the entry's options.
@@ -245,6 +238,21 @@ Ref node_count(Node& node, Arguments arguments) {
     node.cache().count_checked_async(key_of(arguments[0]), amount_of(arguments[1]), duration_of(arguments[2]),
                                      finish, atomic_options_of(node, arguments[3]));
   });
+}
+
+}  // namespace
+
+Methods atomic_methods() {
+  return {entry<node_fetch_many>("fetch_many"),
+          entry<node_begin_write>("begin_write"),
+          entry<node_confirm>("confirm"),
+          entry<node_touch>("touch"),
+          entry<node_add>("add"),
+          entry<node_increment>("increment"),
+          entry<node_expire>("expire"),
+          entry<node_peek>("peek"),
+          entry<node_swap>("swap"),
+          entry<node_count>("count")};
 }
 
 void define_atomic(PyObject* module) {

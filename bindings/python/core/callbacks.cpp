@@ -62,8 +62,6 @@ std::vector<std::pair<std::string, Loaded>> call_batch_loader(PyObject* load,
   }
 }
 
-}  // namespace
-
 Ref node_load_many(Node& node, Arguments arguments) {
   const std::vector<std::string_view> keys = keys_of(arguments[0]);
   PyObject* const load = arguments[1];
@@ -106,6 +104,12 @@ Ref node_watch(Node& node, Arguments arguments) {
         mailbox->put([listener, event] { return tuple_of(listener.get(), event_fields(event)); });
       });
   return Box<Watching>::wrap(std::move(watching));
+}
+
+}  // namespace
+
+Methods callback_methods() {
+  return {entry<node_load_many>("load_many"), entry<node_update>("update"), entry<node_watch>("watch")};
 }
 
 void define_watch(PyObject* module) { Box<Watching>::define(module, "geolru._core.Watch"); }

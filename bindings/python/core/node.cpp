@@ -141,12 +141,15 @@ void node_close(Node& node, Arguments) {
 
 }  // namespace
 
+Ref Node::confirmed(WriteToken token) {
+  if (confirms_writes_ && !follows_) without_gil([&] { return cache_->confirm(token); });
+  return to_python(token);
+}
+
 void define_node(PyObject* module) {
   Methods methods{
       entry<node_get_many>("get_many"),
-      entry<node_fetch_many>("fetch_many"),
       entry<node_hit>("hit"),
-      entry<node_load_many>("load_many"),
       entry<node_contains>("contains"),
       entry<node_ttl>("ttl"),
       entry<node_has_tag>("has_tag"),
@@ -154,36 +157,19 @@ void define_node(PyObject* module) {
       entry<node_note_decode_miss>("note_decode_miss"),
       entry<node_set>("set"),
       entry<node_set_many>("set_many"),
-      entry<node_update>("update"),
       entry<node_erase>("erase"),
       entry<node_erase_many>("erase_many"),
       entry<node_erase_tag>("erase_tag"),
       entry<node_clear>("clear"),
-      entry<node_begin_write>("begin_write"),
-      entry<node_confirm>("confirm"),
-      entry<node_touch>("touch"),
-      entry<node_add>("add"),
-      entry<node_increment>("increment"),
-      entry<node_expire>("expire"),
-      entry<node_peek>("peek"),
-      entry<node_swap>("swap"),
-      entry<node_count>("count"),
       entry<node_wait>("wait"),
       entry<node_wait_applied>("wait_applied"),
       entry<node_wait_ready>("wait_ready"),
-      entry<node_watch>("watch"),
-      entry<node_scan>("scan"),
-      entry<node_stats>("stats"),
-      entry<node_members>("members"),
-      entry<node_staleness>("staleness"),
-      entry<node_usage>("usage"),
-      entry<node_health>("health"),
-      entry<node_why>("why"),
-      entry<node_prometheus_text>("prometheus_text"),
       entry<node_drain>("drain"),
       entry<node_forgo_snapshot>("forgo_snapshot"),
       entry<node_close>("close"),
   };
+  for (const Methods& group : {callback_methods(), atomic_methods(), report_methods()})
+    methods.insert(methods.end(), group.begin(), group.end());
   Box<Node>::define(module, "geolru._core.Node", std::move(methods));
 }
 

@@ -65,31 +65,13 @@ void define_shelf(PyObject* module);
 /// Adds `_core.Reader`, the base class of `geolru.Cache`.
 void define_reader(PyObject* module);
 
-// The methods of `_core.Node` that take a Python function.
-Ref node_load_many(Node& node, Arguments arguments);
-Ref node_update(Node& node, Arguments arguments);
-Ref node_watch(Node& node, Arguments arguments);
+/// The methods of `_core.Node` that take a Python function.
+[[nodiscard]] Methods callback_methods();
 
-// The methods of `_core.Node` in atomic.cpp.
-Ref node_fetch_many(Node& node, Arguments arguments);
-Ref node_begin_write(Node& node, Arguments arguments);
-Ref node_confirm(Node& node, Arguments arguments);
-Ref node_touch(Node& node, Arguments arguments);
-Ref node_add(Node& node, Arguments arguments);
-Ref node_increment(Node& node, Arguments arguments);
-Ref node_expire(Node& node, Arguments arguments);
-Ref node_peek(Node& node, Arguments arguments);
-Ref node_swap(Node& node, Arguments arguments);
-Ref node_count(Node& node, Arguments arguments);
+/// The methods of `_core.Node` in atomic.cpp.
+[[nodiscard]] Methods atomic_methods();
 
-// The methods of `_core.Node` that describe the cache and its cluster. They return dicts.
-Ref node_scan(Node& node, Arguments arguments);
-Ref node_stats(Node& node, Arguments);
-Ref node_members(Node& node, Arguments);
-Ref node_staleness(Node& node, Arguments);
-Ref node_usage(Node& node, Arguments);
-Ref node_health(Node& node, Arguments);
-Ref node_why(Node& node, Arguments arguments);
-Ref node_prometheus_text(Node& node, Arguments);
+/// The methods of `_core.Node` that describe the cache and its cluster. They return dicts.
+[[nodiscard]] Methods report_methods();
 
 }  // namespace geolru::python

@@ -43,8 +43,6 @@ Ref problem_fields(const Problem& problem) {
   return Fields{}.add("code", problem.code).add("text", problem.text).take();
 }
 
-}  // namespace
-
 Ref node_scan(Node& node, Arguments arguments) {
   Cursor cursor{count_of(arguments[0])};
   const std::size_t count = count_of(arguments[1]);
@@ -134,6 +132,15 @@ Ref node_why(Node& node, Arguments arguments) {
 
 Ref node_prometheus_text(Node& node, Arguments) {
   return to_python(without_gil([&] { return prometheus_text(node.cache()); }));
+}
+
+}  // namespace
+
+Methods report_methods() {
+  return {entry<node_scan>("scan"),       entry<node_stats>("stats"),
+          entry<node_members>("members"), entry<node_staleness>("staleness"),
+          entry<node_usage>("usage"),     entry<node_health>("health"),
+          entry<node_why>("why"),         entry<node_prometheus_text>("prometheus_text")};
 }
 
 }  // namespace geolru::python
