@@ -97,7 +97,7 @@ AtomicOptions atomic_options_of(const Node& node, PyObject* terms) {
                         .has_fetched = flag_of(item_of(terms, 5)),
                         .confirm = node.confirms_writes(),
                         .needs_member = flag_of(item_of(terms, 6))};
-  if (PyObject* const timeout = item_of(terms, 1); timeout != Py_None) options.timeout = duration_of(timeout);
+  options.timeout = optional_duration_of(item_of(terms, 1));
   return options;
 }
 
@@ -140,7 +140,7 @@ Ref pending_fetched(SharedPending& pending, Arguments) {
 Ref node_fetch_many(Node& node, Arguments arguments) {
   const std::vector<std::string_view> keys = keys_of(arguments[0]);
   const FetchOptions options{.reach = reach_of(arguments[1])};
-  const auto timeout = arguments[2] != Py_None ? std::optional{duration_of(arguments[2])} : std::nullopt;
+  const std::optional<Ms> timeout = optional_duration_of(arguments[2]);
   return begin_pending(0, [&](const SharedPending& pending) {
     const auto finish = [pending](std::vector<Checked> all) { pending->finish({.fetched = std::move(all)}); };
     node.cache().fetch_many_checked_async(keys, timeout, finish, options, &pending->hits);

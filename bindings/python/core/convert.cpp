@@ -3,13 +3,10 @@
 #include <geolru/config.hpp>
 
 namespace geolru::python {
-namespace {
 
 std::optional<Ms> optional_duration_of(PyObject* object) {
   return object == Py_None ? std::nullopt : std::optional{duration_of(object)};
 }
-
-}  // namespace
 
 PyObject* item_of(PyObject* tuple, Py_ssize_t index) {
   PyObject* const item = PyTuple_GetItem(tuple, index);

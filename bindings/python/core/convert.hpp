@@ -34,6 +34,7 @@ Number checked(Number number) {
 [[nodiscard]] std::size_t count_of(PyObject* object);
 [[nodiscard]] bool flag_of(PyObject* object);
 [[nodiscard]] Ms duration_of(PyObject* object);
+[[nodiscard]] std::optional<Ms> optional_duration_of(PyObject* object);
 [[nodiscard]] WriteToken token_of(PyObject* object);
 /// Returns key_of() for each item of a tuple. A list could change while the GIL is released.
 [[nodiscard]] std::vector<std::string_view> keys_of(PyObject* tuple);
