@@ -1,4 +1,6 @@
 // lib/write_token.cpp – tokens as text; see geolru/cache.hpp.
+#include <charconv>
+
 #include <geolru/cache.hpp>
 
 #include "crdt/hexadecimal.hpp"
@@ -8,14 +10,9 @@ namespace {
 
 constexpr std::size_t digits = 16;  // of each half
 
-std::optional<std::uint64_t> parse_hexadecimal(std::string_view text) {
-  std::uint64_t number = 0;
-  for (const char c : text) {
-    const bool is_digit = c >= '0' && c <= '9';
-    if (!is_digit && !(c >= 'a' && c <= 'f')) return std::nullopt;
-    number = number << 4 | static_cast<std::uint64_t>(is_digit ? c - '0' : c - 'a' + 10);
-  }
-  return number;
+bool parse_hexadecimal(std::string_view text, std::uint64_t& number) {
+  return text.find_first_not_of("0123456789abcdef") == std::string_view::npos &&
+         std::from_chars(text.data(), text.data() + text.size(), number, 16).ec == std::errc{};
 }
 
 }  // namespace
@@ -30,12 +27,9 @@ std::string WriteToken::to_string() const {
 
 std::optional<WriteToken> WriteToken::from_string(std::string_view text) {
   if (text.size() != 2 * digits + 1 || text[digits] != '-') return std::nullopt;
-  const auto time = parse_hexadecimal(text.substr(0, digits));
-  const auto origin = parse_hexadecimal(text.substr(digits + 1));
-  if (!time || !origin) return std::nullopt;
   WriteToken token;
-  token.time_ = *time;
-  token.origin_ = *origin;
+  if (!parse_hexadecimal(text.substr(0, digits), token.time_)) return std::nullopt;
+  if (!parse_hexadecimal(text.substr(digits + 1), token.origin_)) return std::nullopt;
   return token;
 }
 
