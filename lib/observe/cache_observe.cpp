@@ -5,7 +5,6 @@
 
 #include <geolru/cache.hpp>
 
-#include "lib/atomic/operations.hpp"
 #include "lib/cache_impl.hpp"
 
 namespace geolru {

@@ -5,7 +5,6 @@
 
 #include "gossip/transport/callbacks.hpp"
 #include "gossip/transport/signals.hpp"
-#include "lib/atomic/operations.hpp"
 
 namespace geolru {
 namespace {

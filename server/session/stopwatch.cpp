@@ -1,6 +1,5 @@
 #include "server/session/stopwatch.hpp"
 
-#include <algorithm>
 #include <limits>
 
 #include "server/commands/table.hpp"
