@@ -169,7 +169,7 @@ struct EngineStats : ReplicationCounters {
   std::uint64_t encodings = 0;          ///< Messages encoded. One encoding may be sent as many frames.
   std::uint64_t catch_ups_resumed = 0;  ///< Catch-ups that continued from a resume token.
   std::uint64_t fetch_asks_out = 0;     ///< Requests for values that were sent to peers.
-  std::uint64_t chunks_in = 0, chunks_out = 0;
+  std::uint64_t chunks_in = 0;
   /// Counted on a follower, and added to the public counters `loads_not_stored` and `loads_behind`.
   std::uint64_t follower_loads_not_stored = 0, follower_loads_behind = 0;
   std::uint64_t large_values_in = 0;      ///< Large values whose chunks have all arrived.

@@ -80,7 +80,6 @@ void Sender::pump_sessions(Now now, Link& link) {
           (is_window_open(now, link, early) && streams_[link].window.is_open_for_chunk(now)))) {
     const std::size_t bytes = link.is_paced() ? streams_[link].window.frame_bytes() : limits::chunk_bytes_max;
     if (const std::optional<Chunk> chunk = sessions.next_chunk(now, replica_, bytes)) {
-      ++stats_.chunks_out;
       send_frame(now, link, outbox_.encode_for(link, *chunk), {}, early);
       continue;
     }

@@ -369,7 +369,6 @@ void Transfers::send_chunks(Now now, Link& link) {
     outbox_.send(link, chunk_of(now, link, request));
     queues_[link].served = request.wanted.hash;
     queues_[link].served_at = now.steady;
-    ++stats_.chunks_out;
   }
 }
 
