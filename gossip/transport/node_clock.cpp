@@ -22,11 +22,7 @@ WallMs system_time_at(SteadyMs moment) {
 
 }  // namespace
 
-SteadyMs steady_now() {
-  timespec time{};
-  clock_gettime(CLOCK_BOOTTIME, &time);
-  return SteadyMs{Ms{std::int64_t{time.tv_sec} * 1'000 + time.tv_nsec / 1'000'000}};
-}
+SteadyMs steady_now() { return SteadyMs{std::chrono::floor<Ms>(steady_uptime())}; }
 
 std::chrono::microseconds steady_uptime() {
   return std::chrono::floor<std::chrono::microseconds>(read_exactly(CLOCK_BOOTTIME));
