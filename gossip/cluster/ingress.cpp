@@ -56,10 +56,8 @@ void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut,
       demote(now, senior, ranked, standing);
     choose(now, ranked, senior, standing, chosen);
   }
-  for (auto it = trials_.begin(); it != trials_.end();) {
-    it->second.chosen = chosen.contains(it->first);
-    it = it->second.chosen || it->second.skipped_until > now ? std::next(it) : trials_.erase(it);
-  }
+  for (auto& [member, trial] : trials_) trial.chosen = chosen.contains(member);
+  std::erase_if(trials_, [&](auto& row) { return !row.second.chosen && row.second.skipped_until <= now; });
 }
 
 /// Returns the chosen member that reads and began to do so first, since it has the most of a backlog. If none
