@@ -3,9 +3,7 @@
 namespace geolru::gossip {
 
 FollowerCopies::FollowerCopies(Context& context, Now now, ClusterView& cluster)
-    : Component{context},
-      cluster_{cluster},
-      wall_offset_{now.wall.time_since_epoch() - now.steady.time_since_epoch()} {}
+    : Component{context}, cluster_{cluster}, wall_offset_{clock_difference(now.wall, now.steady)} {}
 
 void FollowerCopies::on_attached(Now now, const FollowerUpdate& first) {
   offset_.reset();
@@ -27,9 +25,9 @@ void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optio
   // The member read its clocks before now, and after `asked_at`. An estimate is the highest lower bound, until
   // an upper bound contradicts it.
   const auto estimate = [&](WallMs time, Ms before) {
-    const auto offset_at = [&](SteadyMs at) { return time.time_since_epoch() - at.time_since_epoch(); };
-    const Ms least = offset_at(now.steady) - timing::rounding;
-    return !offset_ || least > before || (asked_at && offset_at(*asked_at) < before) ? least : before;
+    const Ms least = clock_difference(time, now.steady) - timing::rounding;
+    return !offset_ || least > before || (asked_at && clock_difference(time, *asked_at) < before) ? least
+                                                                                                  : before;
   };
   wall_offset_ = estimate(update.wall != WallMs{} ? update.wall : update.now.ms(), wall_offset_);
   offset_ = estimate(update.now.ms(), offset_.value_or(Ms{}));
