@@ -511,21 +511,17 @@ Frame encode_one(const Confirmation& confirmation) {
   });
 }
 
-Frame encode_one(const DecideRequest& request) {
-  const RecordSizes sizes{request.records};
-  return build(&Root::initDecideRequest, words_beside_records(request) + sizes.message_words(), [&](auto to) {
-    fill_fields(request, to);
-    fill(request.records, sizes, to.initRecords());
+Frame build_call(auto init, const auto& message) {
+  const RecordSizes sizes{message.records};
+  return build(init, words_beside_records(message) + sizes.message_words(), [&](auto to) {
+    fill_fields(message, to);
+    fill(message.records, sizes, to.initRecords());
   });
 }
 
-Frame encode_one(const DecideAnswer& answer) {
-  const RecordSizes sizes{answer.records};
-  return build(&Root::initDecideAnswer, words_beside_records(answer) + sizes.message_words(), [&](auto to) {
-    fill_fields(answer, to);
-    fill(answer.records, sizes, to.initRecords());
-  });
-}
+Frame encode_one(const DecideRequest& request) { return build_call(&Root::initDecideRequest, request); }
+
+Frame encode_one(const DecideAnswer& answer) { return build_call(&Root::initDecideAnswer, answer); }
 
 Frame encode_one(const FollowerCall& call) {
   return build(&Root::initFollowerCall, words_of(call), [&](auto to) { fill_fields(call, to); });
