@@ -182,4 +182,9 @@ struct Refusal {
   std::string from;  ///< Name of the peer that sent the write.
 };
 
+template <typename... Parts>
+void add_problem(std::vector<Problem>& problems, const char* code, const Parts&... parts) {
+  problems.push_back({.code = code, .text = Words{parts...}.text()});
+}
+
 }  // namespace geolru::gossip

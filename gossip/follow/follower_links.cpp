@@ -331,10 +331,9 @@ void FollowerLinks::add_to(Health& health, Now now) const {
   health.followers = attached();
   for (const auto& [link, follower] : followers_) {
     if (!is_skipped(now, follower) && !follower.delays.are_frequent(now.steady)) continue;
-    const Words text{"the follower ", follower.name,
-                     " is late to acknowledge its notices, so confirmations wait for it or skip it; check "
-                     "its network, and whether it is frozen or short of CPU"};
-    return health.problems.push_back({.code = "follower_slow", .text = text.text()});
+    return add_problem(health.problems, "follower_slow", "the follower ", follower.name,
+                       " is late to acknowledge its notices, so confirmations wait for it or skip it; check "
+                       "its network, and whether it is frozen or short of CPU");
   }
 }
 

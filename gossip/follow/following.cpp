@@ -196,10 +196,9 @@ Health Following::health(Now now) const {
   health.joining = updates_ == 0 && now.steady < patient_until_ && !search_.has_failed();
   if (has_member()) health.member = member_->hello->name;
   if (state_ == State::repeating) {
-    health.problems.push_back({.code = "catching_up",
-                               .text =
-                                   "this follower is still repeating its writes to its new member, and "
-                                   "its other calls wait; if that lasts, check the bandwidth of its link"});
+    add_problem(health.problems, "catching_up",
+                "this follower is still repeating its writes to its new member, and "
+                "its other calls wait; if that lasts, check the bandwidth of its link");
   }
   listed_.add_to(health, now);
   if (!has_member()) search_.add_to(health);

@@ -200,10 +200,10 @@ Words MemberSearch::describe_failures() const {
 }
 
 void MemberSearch::add_to(Health& health) const {
-  if (was_refused_) health.problems.push_back({.code = "refused", .text = describe_failures().text()});
-  const Words text{"this follower has no member, and caches nothing (", describe_failures(),
-                   "); check that a member of its region runs with serve_followers and the same settings"};
-  health.problems.push_back({.code = "no_member", .text = text.text()});
+  if (was_refused_) add_problem(health.problems, "refused", describe_failures());
+  add_problem(health.problems, "no_member", "this follower has no member, and caches nothing (",
+              describe_failures(),
+              "); check that a member of its region runs with serve_followers and the same settings");
 }
 
 }  // namespace geolru::gossip

@@ -154,10 +154,9 @@ void WriteList::on_link_lost(Now now) {
 
 void WriteList::add_to(Health& health, Now now) const {
   if (now.steady >= loss_shown_until_) return;
-  const Words text{"this follower has dropped ", stats_.follower_writes_lost,
-                   " writes that its region may lack, because its list was full; other nodes may serve the "
-                   "old values of those keys, so repeat the invalidations"};
-  health.problems.push_back({.code = "writes_lost", .text = text.text()});
+  add_problem(health.problems, "writes_lost", "this follower has dropped ", stats_.follower_writes_lost,
+              " writes that its region may lack, because its list was full; other nodes may serve the "
+              "old values of those keys, so repeat the invalidations");
 }
 
 }  // namespace geolru::gossip

@@ -51,7 +51,7 @@ void ReserveWatch::estimate_tolerance(const Sample& sample, std::size_t stub_byt
 }
 
 void ReserveWatch::add_to(Health& health) const {
-  if (is_low_) health.problems.push_back({.code = "reserve_low", .text = reserve_low});
+  if (is_low_) add_problem(health.problems, "reserve_low", reserve_low);
 }
 
 }  // namespace geolru::gossip

@@ -76,14 +76,14 @@ void Restoration::add_to(Health& health, Now now) const {
   if (!withholds()) return;
   // Readiness probes ask for `warm`. A member that never returns must not keep all others out of service.
   if (now.steady - started_.steady < options_.connect_timeout) health.warm = false;
-  const Words text{
+  add_problem(
+      health.problems, "snapshot_unconfirmed",
       "the values of the snapshot are not served until this node has caught up from a peer that "
       "ran during its downtime, or ",
       runs_missing() == 0
           ? Words{"from the members that have come back; wait for that"}
           : Words{runs_missing(), " more former members have come back from their snapshots; start those"},
-      ", or set serve_unconfirmed_snapshot"};
-  health.problems.push_back({.code = "snapshot_unconfirmed", .text = text.text()});
+      ", or set serve_unconfirmed_snapshot");
 }
 
 /// Returns the number of runs that must still return for a confirmation without a witness.

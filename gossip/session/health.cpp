@@ -11,11 +11,6 @@ constexpr std::size_t named_seeds_max = 8;
 
 Words and_more(std::size_t count) { return count > 1 ? Words{" (and ", count - 1, " more)"} : Words{}; }
 
-template <typename... Parts>
-void add_problem(std::vector<Problem>& problems, const char* code, const Parts&... parts) {
-  problems.push_back({.code = code, .text = Words{parts...}.text()});
-}
-
 }  // namespace
 
 Health HealthMonitor::report(Now now) const {
