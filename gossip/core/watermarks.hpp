@@ -54,12 +54,13 @@ class Watermarks {
   void count_up_to(const Admissible& admissible, SteadyMs now);
 
   [[nodiscard]] std::uint64_t revision() const { return revision_; }
-  /// Calls `visit(origin, watermark)`, in origin order, for each watermark that advanced after `revision`.
-  template <typename Visit>
-  void for_each_since(std::uint64_t revision, Visit visit) const {
+  /// Returns, in origin order, each watermark that advanced after `revision`.
+  [[nodiscard]] Stamps since(std::uint64_t revision) const {
+    Stamps risen;
     for (std::size_t i = 0; i < stamps_.size(); ++i) {
-      if (rows_[i].revision > revision) visit(stamps_[i].first, stamps_[i].second);
+      if (rows_[i].revision > revision) risen.push_back(stamps_[i]);
     }
+    return risen;
   }
 
   /// Returns the origins that have a watermark. Callers share one snapshot until the set of origins changes.

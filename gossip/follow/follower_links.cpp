@@ -219,9 +219,8 @@ void FollowerLinks::list_members(Now now) {
 }
 
 void FollowerLinks::send_heartbeat(Now now, Follower& follower, FollowerUpdate update) {
-  cluster_.watermarks.for_each_since(
-      std::exchange(follower.watermarks_revision, cluster_.watermarks.revision()),
-      [&](Origin origin, Hlc watermark) { update.watermarks.emplace_back(origin, watermark); });
+  update.watermarks =
+      cluster_.watermarks.since(std::exchange(follower.watermarks_revision, cluster_.watermarks.revision()));
   follower.heartbeat_at = now.steady;
   send(now, follower, std::move(update));
   if (std::exchange(follower.members_revision, members_revision_) != members_revision_)

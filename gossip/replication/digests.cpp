@@ -33,10 +33,10 @@ void Digests::complete(Now now, Link& link, Digest& digest) {
   std::span<const Origin> unnamed;
   if (state.hello_origins && !state.has_sent) unnamed = state.hello_origins->origins;
   for (const Origin origin : unnamed) digest.known.push_back(cluster_.watermarks.of(origin));
-  cluster_.watermarks.for_each_since(state.sent_revision, [&](Origin origin, Hlc watermark) {
+  for (const auto& [origin, watermark] : cluster_.watermarks.since(state.sent_revision)) {
     while (!unnamed.empty() && unnamed.front() < origin) unnamed = unnamed.subspan(1);
     if (unnamed.empty() || unnamed.front() != origin) digest.watermarks.emplace_back(origin, watermark);
-  });
+  }
   state.sent_revision = cluster_.watermarks.revision();
   if (std::exchange(state.was_pushed_to, false)) {
     // The peer has begun a catch-up that this node did not request (a push). So the digest also lists the
