@@ -87,6 +87,7 @@ void Draft::amend(Type type, std::string value) {
 }
 
 void Draft::add(std::int64_t amount, std::int64_t sum) {
+  if (!exists()) mark_as_add();
   amend(Type::string, std::to_string(sum));
   added_ = amount;
 }

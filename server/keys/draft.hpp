@@ -105,7 +105,7 @@ class Draft {
   [[nodiscard]] bool has_unnamed_tags(bool has_database_tag) const;
 
   void replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags = {});
-  /// Called by a command that writes only absent keys, such as SETNX.
+  /// Called by a command that creates a lock or a counter, such as SETNX.
   void mark_as_add() { is_add_ = true; }
   /// Changes the value, and keeps the expiry and tags. Creates a missing key.
   void amend(Type type, std::string value);

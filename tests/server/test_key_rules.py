@@ -81,12 +81,21 @@ def test_an_erase_and_a_write_in_one_transaction_are_a_save(world, size):
         assert transaction(client, *replace) == [0, [], 1, 0] and client("EXISTS", key) == 0
 
 
+def test_a_counter_under_a_session_prefix_counts_on_after_its_reset(world):
+    client = world.start("--session-keys", "s:").connect()
+    for count in (lambda: client("EVAL", "return redis.call('INCR', 's:n')", 0),
+                  lambda: transaction(client, ["INCR", "s:n"], ["EXPIRE", "s:n", 60])[0],
+                  lambda: client.pipeline([["INCR", "s:n"], ["EXPIRE", "s:n", 60]])[0]):
+        client("DEL", "s:n")
+        assert [count(), count(), count()] == [1, 2, 3]
+
+
 def test_the_matches_of_each_item_are_counted(world):
     path = world.folder / "lists.toml"
     path.write_text('session_keys = ["[s]"]\nkept_keys = ["db2/a:, b:"]\n')
     server = world.start("--config", path, "--http", "any")
     client = server.connect()
-    client.pipeline([["SET", "[s]1", 1], ["SET", "s1", 1], ["SELECT", 2], ["SET", "a:1", 1], ["SET", "a:2", 1]])
+    client.pipeline([["SET", "[s]1", 1], ["SET", "s1", 1], ["SELECT", 2], ["MSET", "a:1", 1, "a:2", 1]])
     assert [item[1::2] for item in client("GEOLRU.USAGE")[-1]] == [
         [b"session_keys", b"[s]", 0, 1], [b"kept_keys", b"a:", 2, 2], [b"kept_keys", b"b:", 0, 0]]
     assert server.metric('prefix_matches_total{list="kept_keys",prefix="b:"}') == 0
