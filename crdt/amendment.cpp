@@ -96,12 +96,13 @@ Amendment plan_within(Ms lifetime_max, const Meta& held, const Attributes& attri
   if (wish.is_ordinary || is_rewritten)
     return ending_at(end_from(rules.now), std::nullopt, held, kept, rules.now);
 
-  Hlc as_of = time_after(held, attributes, wish.changes_value, has_ttl && !had_ttl, rules);
+  const bool gets_first_ttl = has_ttl && !had_ttl && !wish.is_session;
+  Hlc as_of = time_after(held, attributes, wish.changes_value, gets_first_ttl, rules);
   if (is_short_lived) return ending_at(std::min(expires, held.expires()), as_of, held, kept, rules.now);
   as_of = renewed_time(as_of, expires - limit, wish, rules);
   Amendment planned =
       ending_at(has_ttl ? end_from(as_of.ms()) : as_of.ms() + limit, as_of, held, kept, rules.now);
-  planned.gets_first_ttl = has_ttl && !had_ttl;
+  planned.gets_first_ttl = gets_first_ttl;
   return planned;
 }
 

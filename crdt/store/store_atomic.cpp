@@ -161,7 +161,9 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
                            .renewal = operation.renewal,
                            .is_ordinary = is_set || !options_.replicated,
                            .is_hash = operation.entry.is_hash,
-                           .added_tags = operation.action == Action::amend ? operation.entry.tags : Tags{}};
+                           .added_tags = operation.action == Action::amend ? operation.entry.tags : Tags{},
+                           .is_session = options_.key_rules.of(operation.key) == KeyRule::session &&
+                                         !parse_decimal(seen.entry->value())};
   Amendment planned = plan_amendment(*seen.meta, seen.entry->attributes(), wish,
                                      {options_.max_ttl, options_.max_drift, self(), wall, now,
                                       first_ttl_at_.load(std::memory_order_relaxed), options_.other_max_ttl});

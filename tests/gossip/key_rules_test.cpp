@@ -143,18 +143,20 @@ TEST_CASE_METHOD(ForgetfulPair, "rules: the set of a forgotten session loses to 
   CHECK(wires.get(other, "session") == "-");
 }
 
-TEST_CASE("sessions: a save beats a later touch although both renew, and a logout beats both", "[rules]") {
+TEST_CASE("sessions: a save beats a later touch, and a logout beats both", "[rules]") {
   Setup setup = roomy();
   setup.store.max_ttl = 160s;
   setup.store.key_rules.add("session", geolru::crdt::KeyRule::session);
   Wires wires;
   Wires::Node& one = wires.add(setup);
   Wires::Node& other = wires.add(joining({&one}, setup));
-  one.store->set("session", "old", 159s, wires.wall(one));
-  wires.run(20s);
+  // A young session without a TTL is not renewed, but gets its first TTL from the touch.
+  const bool is_old = GENERATE(true, false);
+  one.store->set("session", "old", is_old ? 159s : 160s, wires.wall(one));
+  wires.run(is_old ? 20s : 3s);
   wires.cut(one, other);
   const bool logs_out = GENERATE(false, true);
-  if (!logs_out) one.store->set("session", "new", 159s, wires.wall(one));
+  if (!logs_out) one.store->set("session", "new", is_old ? 159s : 160s, wires.wall(one));
   if (logs_out) wires.erase(one, "session");
   wires.run(1s);
   const geolru::crdt::Operation touch{.key = "session",
