@@ -99,11 +99,12 @@ std::optional<Hlc> Backlog::acknowledged_by_absent(bool counts_dead) const {
 Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc needed) {
   // A GC horizon above this node's own watermark is adopted by new peers, with which this node then has to
   // resync. So stubs count as acknowledged above it only while a catch-up is about to raise the watermark,
-  // which it cannot do if the sender's clock is too far ahead.
-  const bool is_catching_up = links_.any_established([&](const Link& link) {
-    const WallMs peer_time = link.progress.watermarks().find(link.peer().origin).ms();
-    return link.streams.in() == Link::In::requested && peer_time <= now.wall + store_.options().max_drift;
-  });
+  // which it may never do while this node's clock and a peer's are apart.
+  const bool is_catching_up =
+      cluster_.clock_watch.clocks_apart() == 0 && links_.any_established([&](const Link& link) {
+        const WallMs peer_time = link.progress.watermarks().find(link.peer().origin).ms();
+        return link.streams.in() == Link::In::requested && peer_time <= now.wall + store_.options().max_drift;
+      });
   const auto is_indirect = [&](const auto& row) {
     return row.first != options_.region && row.second.acknowledged.is_zero();
   };

@@ -114,6 +114,13 @@ TEST_CASE("swarm: a load behind a faster clock's erase hides a confirmed erase o
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a member forgets nothing above its watermarks for a catch-up that its clock refuses",
+          "[sim]") {
+  const Outcome outcome = run(Faults::swarm(813781968));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: a confirmation reports a joiner that is cut off, because it admits itself", "[sim]") {
   const Outcome outcome = run(Faults::swarm(GENERATE(646965830ULL, 646966641ULL)));
   INFO(outcome.problem);
