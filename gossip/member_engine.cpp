@@ -277,7 +277,7 @@ void MemberEngine::on_round(Now now) {
   replication_.invitations.on_round(now);
   if (replication_.restoration.take_released()) replication_.handover_sender.start_over();
   replication_.handover_sender.schedule();
-  replication_.handover_receiver.schedule();
+  replication_.handover_receiver.on_round();
   deciding_.on_round();
   replication_.spare_sender.on_tick();
   replication_.spare_keeper.schedule();

@@ -4,6 +4,20 @@
 #include <utility>
 
 namespace geolru::gossip {
+namespace {
+
+/// Percentages of the room for kept values. No copy is taken back from the first on, so that the repair of an
+/// overflow causes none. The distance to the second limits the number of walks while sessions expire.
+constexpr std::size_t kept_full_percent = 99, kept_refill_percent = 95;
+
+}  // namespace
+
+void HandoverReceiver::on_round() {
+  is_due_ = true;
+  const std::size_t percent = store_.kept_percent();
+  if (percent >= kept_full_percent) has_overflowed_ = true;
+  if (percent < kept_refill_percent && std::exchange(has_overflowed_, false)) start_over();
+}
 
 void HandoverReceiver::start_over() {
   held_ = {};
@@ -89,13 +103,24 @@ bool HandoverReceiver::wants(Now now, const crdt::Meta& offered, bool is_given_u
     // a snapshot does not provide. Otherwise it keeps its own, because the sender may have just started.
     const bool is_new_owner = is_given_up || !has_had_share_ || (held->block && !held->block->use().read);
     const bool adopts_band = is_new_owner && held->meta.version() == offered.version();
-    if (held->block) store_.own(offered.hash, adopts_band ? band : std::nullopt);
+    if (held->block && (is_given_up || !is_kept_copy(offered.hash)))
+      store_.own(offered.hash, adopts_band ? band : std::nullopt);
     // Declines the offer unless the store has only a stub and wants its value. The stub may be newer than the
     // offer. Accepting is still useful then, because the sender may have received the newer value by now.
     if (!store_.wanted(offered.hash, now.wall)) return false;
   }
-  // An additional copy must not displace an entry of which the region may have no other.
-  return is_given_up || store_.has_spare_room(offered.hash);
+  return is_given_up || has_room_for(offered.hash);
+}
+
+/// An offer names no key. Unless the sender gives a value up, it offers only kept ones to a node that is no owner.
+bool HandoverReceiver::is_kept_copy(crdt::KeyHash hash) const {
+  const crdt::Owners* const owners = cluster_.ownership.owners();
+  return store_.options().key_rules.keeps_any() && owners != nullptr && !owners->owns(hash);
+}
+
+/// An additional copy must not displace an entry of which the region may have no other.
+bool HandoverReceiver::has_room_for(crdt::KeyHash hash) {
+  return is_kept_copy(hash) ? store_.kept_percent() < kept_full_percent : store_.has_spare_room(hash);
 }
 
 /// Sends the waiting answer once the previous offer's large values have arrived. So at most one offer's
@@ -117,8 +142,9 @@ void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& va
   for (std::size_t i = 0; i < values.records.size(); ++i) {
     const crdt::Incoming& record = values.records[i];
     const crdt::KeyHash hash = record.meta.hash;
-    if (!values.marks[i] && !store_.has_spare_room(hash)) continue;
-    if (replica_.take_handed(now, link, record)) store_.own_handed(hash, values.band);
+    if (!values.marks[i] && !has_room_for(hash)) continue;
+    if (replica_.take_handed(now, link, record) && (values.marks[i] || !is_kept_copy(hash)))
+      store_.own_handed(hash, values.band);
     if (record.large_bytes == 0) continue;
     transfers_.await_value(now, link, record, {.is_missed = true});
     if (large.size() < limits::transfers_max) large.push_back(hash);

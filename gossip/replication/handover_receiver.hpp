@@ -27,6 +27,8 @@ class HandoverReceiver : Component {
   void on_offer(Now now, Link& link, const ReceivedHandover& offer);
   void on_values(Now now, Link& link, const ReceivedHandover& values);
   void schedule() { is_due_ = true; }
+  /// Asks for the share again once the kept values have room after an overflow, which may have evicted some.
+  void on_round();
   /// Asks every neighbour for the whole share again. Called when this node has dropped values.
   void start_over();
   /// Sends the requests and answers that are due, if schedule() was called or a catch-up has changed that.
@@ -51,6 +53,8 @@ class HandoverReceiver : Component {
 
   [[nodiscard]] bool wants(Now now, const crdt::Meta& offered, bool is_given_up,
                            std::optional<unsigned> band);
+  [[nodiscard]] bool is_kept_copy(crdt::KeyHash hash) const;
+  [[nodiscard]] bool has_room_for(crdt::KeyHash hash);
   [[nodiscard]] bool awaits_link(Now now, const Member& member) const;
   [[nodiscard]] bool takes_share() const;
   void send_answer(Link& link);
@@ -64,6 +68,7 @@ class HandoverReceiver : Component {
   std::uint64_t protected_revision_ = 0;  // The revision of the owners for which the last pass began.
   crdt::ScanPoint protected_up_to_;       // The progress of that pass. Timer::protection runs until its end.
   bool is_due_ = false;
+  bool has_overflowed_ = false;  // The kept values have filled their half since the share was last asked for.
   std::optional<SteadyMs> asking_since_;  // Unset before the first catch-up has ended, and during a resync.
   PerLink<Source> sources_{links_};
 };

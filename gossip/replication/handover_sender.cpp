@@ -191,7 +191,10 @@ void HandoverSender::advance_walk(Now now) {
   if (now.steady >= next_step_at_) {
     std::vector<crdt::Walked> values;
     walk_->is_complete = store_.walk_by_use(walk_->order, limits::slots_per_turn_max, now.wall, values);
-    for (const crdt::Walked& value : values) distribute(value);
+    for (const crdt::Walked& value : values) {
+      distribute(value);
+      if (value.block->is_kept()) distribute_kept(value);
+    }
     next_step_at_ = ownership_.is_draining() ? now.steady : now.steady + walk_pause;
   }
   if (!walk_->is_complete) timers_.schedule_by(Timer::handover, next_step_at_);
@@ -225,16 +228,32 @@ void HandoverSender::distribute(const crdt::Walked& value) {
     if (recipient.needs == Recipient::Needs::nothing_yet) continue;
     if (recipient.needs == Recipient::Needs::changes && includes_value(before, owner) && !may_be_last)
       continue;
-    if (recipient.needs == Recipient::Needs::share && value.meta.stamp.hlc <= recipient.has_up_to) {
-      release(item);
-      continue;
-    }
-    // The scan visits values in groups of similar recency (bands), starting with band 0, the most recent. A
-    // value that was used during the scan has a lower band than the one being visited. It goes to the front
-    // of the queue, apart from the current band's values, because one offer can hold only one band.
-    value.band < walk_->order.band ? recipient.queued.push_front(item) : recipient.queued.push_back(item);
-    recipient.expects_last = true;
+    enqueue(recipient, item);
   }
+}
+
+/// Every member stores every kept value, so a share also includes those that the member does not own.
+void HandoverSender::distribute_kept(const crdt::Walked& value) {
+  for (const auto& [origin, link] : links_.established()) {
+    Recipient& recipient = recipients_[*link];
+    if (recipient.needs != Recipient::Needs::share || !is_recipient(*link) ||
+        link->peer().version < protocol_version_of_replays ||
+        includes_value(walk_->after.ranked(value.meta.hash, options_.copies), origin))
+      continue;
+    enqueue(recipient, {.meta = value.meta,
+                        .bytes = value.block->footprint(),
+                        .band = static_cast<std::uint8_t>(value.band)});
+  }
+}
+
+void HandoverSender::enqueue(Recipient& recipient, const Item& item) {
+  if (recipient.needs == Recipient::Needs::share && item.meta.stamp.hlc <= recipient.has_up_to)
+    return release(item);
+  // The scan visits values in groups of similar recency (bands), starting with band 0, the most recent. A
+  // value that was used during the scan has a lower band than the one being visited. It goes to the front
+  // of the queue, apart from the current band's values, because one offer can hold only one band.
+  item.band < walk_->order.band ? recipient.queued.push_front(item) : recipient.queued.push_back(item);
+  recipient.expects_last = true;
 }
 
 /// Called when a new owner has the value, or has declined it. Lets eviction take this node's copy first.

@@ -90,6 +90,8 @@ class HandoverSender : Component {
   [[nodiscard]] bool awaits_notice(Now now) const;
   void advance_walk(Now now);
   void distribute(const crdt::Walked& value);
+  void distribute_kept(const crdt::Walked& value);
+  void enqueue(Recipient& recipient, const Item& item);
   void release(const Item& item);
   void send_offer(Now now, Link& link);
   void send_values(Link& link, Handover& message);

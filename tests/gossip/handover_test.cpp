@@ -11,8 +11,9 @@ namespace {
 struct FullRegion {
   using Node = Wires::Node;
 
-  FullRegion(std::size_t size, std::size_t its_room, std::size_t its_copies, bool has_snapshots = false)
-      : room{its_room}, copies{its_copies}, saves_store{has_snapshots} {
+  FullRegion(std::size_t size, std::size_t its_room, std::size_t its_copies, bool has_snapshots = false,
+             bool has_kept_keys = false)
+      : room{its_room}, copies{its_copies}, saves_store{has_snapshots}, keeps_sessions{has_kept_keys} {
     for (std::size_t i = 0; i < size; ++i) join();
     wires.run(2s);
   }
@@ -23,6 +24,7 @@ struct FullRegion {
     setup.engine.identity = identity;
     setup.engine.saves_store = saves_store;
     setup.store.capacity_entries = room;
+    if (keeps_sessions) setup.store.key_rules.add("session", crdt::KeyRule::none);
     setup.store.reserve_bytes = std::size_t{1} << 20;  // A relay also forwards the values that it turns away.
     nodes.push_back(&wires.add(setup));
     return *nodes.back();
@@ -94,7 +96,7 @@ struct FullRegion {
   }
 
   std::size_t room, copies, keys = 0;
-  bool saves_store;
+  bool saves_store, keeps_sessions;
   Wires wires;
   std::vector<Node*> nodes;
   std::vector<const Node*> dead;
@@ -407,6 +409,29 @@ TEST_CASE("handover: a node that restarts with its identity gets its old share b
     CHECK_FALSE(
         heard(old, [](const Received& each) { return std::holds_alternative<ReceivedHandover>(each); }));
   }
+}
+
+TEST_CASE("kept values that an overflow evicted return to every member once they fit") {
+  constexpr std::size_t room = 1'000, written = 750, surviving = 300;
+  FullRegion region{3, room, 2, /*has_snapshots=*/false, /*has_kept_keys=*/true};
+  const auto session = [](std::size_t number) { return "session" + std::to_string(number); };
+  const auto with_holders = [&](std::ptrdiff_t count) {
+    std::size_t sessions = 0;
+    for (std::size_t i = 0; i < surviving; ++i) {
+      const auto holds = [&](const Wires::Node* node) { return FullRegion::holds(*node, session(i)); };
+      sessions += std::ranges::count_if(region.nodes, holds) == count ? 1 : 0;
+    }
+    return sessions;
+  };
+  for (std::size_t i = 0; i < written; ++i) region.wires.set(*region.nodes[i % 3], session(i), "value");
+  region.write(4 * room);
+  const std::size_t lost = with_holders(0);
+  REQUIRE(with_holders(3) + lost < surviving * 3 / 4);
+  for (std::size_t i = surviving; i < written; ++i) region.wires.erase(*region.nodes[0], session(i));
+  region.wires.run(3s);
+  CHECK(with_holders(3) == surviving - lost);
+  region.write(8 * room);
+  CHECK(with_holders(3) == surviving - lost);
 }
 
 TEST_CASE("after a cut, a missed write crosses into a region of eight at most twice") {

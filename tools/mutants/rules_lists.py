@@ -5,6 +5,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "    if (kept_.protects(value)) return MayGo::any;\n", "    static_cast<void>(value);\n"),
     ("kept: a snapshot's kept values are all loaded", "gossip/snapshot/read.cpp",
      "store.options().key_rules.keeps(incoming.key)", "false"),
+    ("kept: the share is asked for again after an overflow", "gossip/replication/handover_receiver.cpp",
+     "false)) start_over();", "false)) is_due_ = true;"),
     ("sessions: a change renews further than a touch", "crdt/amendment.cpp",
      "change_lead{3'000}", "change_lead{0}"),
     ("confirm: a large write awaits a copy", "gossip/wait/waiters.cpp",
