@@ -174,7 +174,7 @@ std::span<const Command> hash_commands() {
       rewriting("hset", -4, hset),
       rewriting("hmset", -4, hmset),
       rewriting("hsetnx", 4, hsetnx),
-      rewriting("hdel", -3, hdel),
+      changing("hdel", -3, hdel),
       rewriting("hincrby", 4, hincrby),
       rewriting("hincrbyfloat", 4, hincrbyfloat),
   });

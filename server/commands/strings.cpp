@@ -238,8 +238,8 @@ std::span<const Command> string_commands() {
   static constexpr auto commands = std::to_array<Command>({
       reading("get", 2, get),
       {"mget", -2, mget, Command::reads | Command::reads_strings, many_keys, Need::read},
-      rewriting("getex", -2, getex),
-      rewriting("getdel", 2, getdel),
+      changing("getex", -2, getex),
+      changing("getdel", 2, getdel),
       rewriting("getset", 3, getset),
       rewriting("setnx", 3, msetnx),
       {"set", -3, set, Command::writes | Command::has_set_options, one_key, Need::rewrite},

@@ -79,6 +79,7 @@ struct Command {
     increments = 512,        ///< Only calls `Draft::add`, and replies with the sum.
     takes_first_key = 1024,  ///< Has several keys, but the decider of the first must agree to its change.
     adds_other_key = 2048,   ///< The same for the key that gets the value of the first.
+    needs_value = 4096,      ///< Does nothing to an absent key.
   };
 
   std::string_view name;  ///< In lower case. A subcommand is named like "client|id".
@@ -101,6 +102,9 @@ struct Command {
 }
 [[nodiscard]] constexpr Command rewriting(std::string_view name, int arity, void (*handler)(Call&)) {
   return {name, arity, handler, Command::writes, one_key, Need::rewrite};
+}
+[[nodiscard]] constexpr Command changing(std::string_view name, int arity, void (*handler)(Call&)) {
+  return {name, arity, handler, Command::writes | Command::needs_value, one_key, Need::rewrite};
 }
 
 // The groups of commands, each in the source of its name.

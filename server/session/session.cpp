@@ -23,6 +23,15 @@ bool may_store(const Command& command) {
   return (command.has(Command::writes) || command.has(Command::runs_script)) && !is_erase(command);
 }
 
+/// Returns false if the command stores nothing under an absent key.
+bool may_create(const Command& command, Arguments arguments) {
+  for (const auto word : command.has(Command::has_set_options) ? arguments.subspan(3) : Arguments{}) {
+    if (is_word(word, "tags")) break;
+    if (is_word(word, "xx")) return false;
+  }
+  return may_store(command) && !command.has(Command::needs_value);
+}
+
 /// Returns the error for a command that may not run, or an empty string.
 std::string why_refused(const Command* command, Arguments arguments, const Client& client) {
   if (command == nullptr) return why_unknown(arguments);
@@ -241,7 +250,7 @@ bool Session::dispatch(const Request& request, Buffer& out) {
     command->keys.for_each(arguments, [&, &queued = *transaction](std::string_view key) {
       const auto [last_write, is_new] = queued.last_writes.try_emplace(std::hash<std::string_view>{}(key));
       queued.repeats_key = queued.repeats_key || !is_new;
-      if (may_store(*command)) last_write->second = queued.requests.size();
+      if (may_create(*command, arguments)) last_write->second = queued.requests.size();
     });
     reply.status("QUEUED");
   } else {
@@ -334,7 +343,7 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
   }
 }
 
-/// Returns true if the key is a session that the running transaction writes after this request.
+/// Returns true if the key is a session that the running transaction may create again after this request.
 bool Session::is_saved_later(std::string_view key, const Request& request) const {
   const auto last_write = last_writes_.find(std::hash<std::string_view>{}(client_key(key)));
   return last_write != last_writes_.end() &&

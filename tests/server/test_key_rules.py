@@ -81,6 +81,16 @@ def test_an_erase_and_a_write_in_one_transaction_are_a_save(world, size):
         assert transaction(client, *replace) == [0, [], 1, 0] and client("EXISTS", key) == 0
 
 
+@pytest.mark.parametrize("size", [1, 3])
+def test_an_atomic_erase_is_a_logout_if_its_transaction_cannot_create_the_key(world, size):
+    client = world.start_region(size, "--session-keys", "s:")[0].connect()
+    for number, (name, *rest) in enumerate([["EXPIRE", 60], ["SET", 1, "XX"], ["GETEX"], ["HDEL", "cart"]]):
+        for key, erase in (f"s:a{number}", ["GETDEL"]), (f"s:b{number}", ["RENAME", "other"]):
+            client("SET", key, "in")
+            transaction(client, [erase[0], key, *erase[1:]], [name, key, *rest])
+            assert client("SET", key, "late") == "OK" and client("GET", key) is None
+
+
 def test_a_counter_under_a_session_prefix_counts_on_after_its_reset(world):
     client = world.start("--session-keys", "s:").connect()
     for count in (lambda: client("EVAL", "return redis.call('INCR', 's:n')", 0),
