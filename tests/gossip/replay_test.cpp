@@ -154,6 +154,29 @@ TEST_CASE("lanes: the record and the watermark of a large session follow its chu
   CHECK(far.promised(far.writer.store->self()) > before);
 }
 
+TEST_CASE("lanes: a large session is stored from the chunks before its record", "[stream]") {
+  FarReader far;
+  far.link();
+  far.wires.set(far.writer, "session", std::string(600'000, 'x'));
+  far.read_all();
+  // The same frames go to a real node, whose requests for chunks nobody would answer.
+  Setup setup = FarReader::with_rings(4'096);
+  setup.engine.region = "far";
+  Wires::Node& reader = far.wires.add(setup);
+  Wires::Stranger& writer = far.wires.stranger(reader);
+  Hello hello = hello_of(far.wires, reader, far.writer.origin());
+  hello.region = "home";
+  far.wires.say(writer, hello);
+  for (const Frame& frame : std::vector{far.peer->heard}) {
+    const Received message = decoded(frame);
+    if (std::holds_alternative<ReceivedChunk>(message) || std::holds_alternative<ReceivedRecords>(message))
+      far.wires.say_bytes(writer, payload_of(frame));
+  }
+  const auto held = reader.store->peek(reader.store->hash("session"));
+  REQUIRE((held && held->block));
+  CHECK(held->block->value().size() == 600'000);
+}
+
 TEST_CASE("lanes: a cancelled catch-up drops the large sessions that it has yet to send", "[stream]") {
   FarReader far;
   far.wires.set(far.writer, "session", std::string(600'000, 'x'));
