@@ -39,11 +39,14 @@ std::vector<crdt::Meta> owned_by(World& world, NodeId node, const Faults& faults
 bool has_arrived(World& world, NodeId from, const crdt::Meta& meta) {
   // The clocks differ, so a value that is about to expire may have expired at the neighbour.
   if (meta.expires() < world.wall(from) + world.spec(from).store.max_drift) return true;
+  // A full node that will save a snapshot offers its idle values only for spare room.
+  const bool keeps_idle_values = world.spec(from).saves_snapshots && world.store(from).stats().evictions != 0;
   for (NodeId node = 0; node < world.size(); ++node) {
     if (node == from || world.region(node) != world.region(from)) continue;
     const bool is_doubtful =
         meta.as_of <= gossip::unsafe_up_to(world.store(node).gc_horizons(), world.engine(from).watermarks());
-    if (is_doubtful || is_served_at(world, node, meta)) return true;
+    const bool is_declined = keeps_idle_values && !world.store(node).has_spare_room(meta.hash);
+    if (is_doubtful || is_declined || is_served_at(world, node, meta)) return true;
   }
   return false;
 }

@@ -121,6 +121,12 @@ TEST_CASE("swarm: a member forgets nothing above its watermarks for a catch-up t
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a full neighbour declines the idle values that a draining node's snapshot keeps", "[sim]") {
+  const Outcome outcome = run(Faults::swarm(341545987));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: a confirmation reports a joiner that is cut off, because it admits itself", "[sim]") {
   const Outcome outcome = run(Faults::swarm(GENERATE(646965830ULL, 646966641ULL)));
   INFO(outcome.problem);
