@@ -40,9 +40,13 @@ TEST_CASE("kept: no other value evicts a kept one", "[kept]") {
   write(cache, "large:", 20, 700'000);
   write(cache, "session:large", 3, 1'500'000);
   write(cache, "huge:", 2, 3'000'000);
-  write(cache, "last:", 10, 4'000);
+  // S3-FIFO may evict an unread page as soon as the next one comes, so each is looked up at once.
+  for (int i = 0; i < 10; ++i) {
+    const std::string prefix = "last:" + std::to_string(i);
+    write(cache, prefix, 1, 4'000);
+    CHECK(held(cache, prefix, 1) == 1);
+  }
   CHECK(held(cache, "session:", 6'000) == 6'000);
-  CHECK(held(cache, "last:", 10) == 10);
   CHECK_FALSE(is_full(cache));
 }
 
