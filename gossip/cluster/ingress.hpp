@@ -16,7 +16,7 @@ namespace geolru::gossip {
 
 /// The health of this node's stream to a member, from worst to best.
 enum class Standing : std::uint8_t {
-  gone,     ///< The member's clock is wrong, or it has no link and its watermark has long stood still.
+  gone,     ///< The member has a wrong clock or declines, or has no link and has long been silent.
   absent,   ///< The member has no link.
   linked,   ///< The member has a link, but has not confirmed this node's data in time.
   waiting,  ///< The member requests no stream yet, because its region is taking a large catch-up.

@@ -53,7 +53,7 @@ Standing Topology::standing(Now now, Origin member) const {
   const Link* link = links_.with(member);
   if (link == nullptr)
     return view_.peers.state_of(now, member) == PeerState::unreachable ? Standing::gone : Standing::absent;
-  if (link->progress.is_quarantined()) return Standing::gone;
+  if (link->progress.is_quarantined() || link->receipts.is_declining(now.steady)) return Standing::gone;
   if (now.steady >= link->receipt_overdue_at()) return Standing::linked;
   // A peer does not acknowledge while it is sent a scan of the store, so it is healthy if it keeps reading.
   const bool is_scanning = link->streams.out() == Link::Out::scanning &&

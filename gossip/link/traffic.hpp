@@ -65,6 +65,9 @@ class ReceiptWatch {
   /// Called when the peer says that it requests no stream yet, because its region is taking a large catch-up.
   void on_postponed(SteadyMs now) { postpones_until_ = now + timing::acknowledged_within; }
   [[nodiscard]] bool is_postponing(SteadyMs now) const { return now < postpones_until_; }
+  /// Called each round while the peer wants another member of its region to be the relay.
+  void on_declined(SteadyMs now) { declines_until_ = now + timing::acknowledged_within; }
+  [[nodiscard]] bool is_declining(SteadyMs now) const { return now < declines_until_; }
   [[nodiscard]] bool is_reading(SteadyMs now) const { return now < reads_until_; }
   /// Called when the peer requests a catch-up, or sends a receipt.
   void on_reading(SteadyMs now) { reads_until_ = now + timing::acknowledged_within; }
@@ -81,7 +84,7 @@ class ReceiptWatch {
  private:
   std::optional<SteadyMs> waiting_since_;
   std::uint64_t awaited_bytes_ = 0;
-  SteadyMs reads_until_{}, postpones_until_{};
+  SteadyMs reads_until_{}, postpones_until_{}, declines_until_{};
 };
 
 enum class CatchUpKind : std::uint8_t {

@@ -42,7 +42,7 @@ void CatchUpClient::on_records(Now now, const Link& link) {
   if (is_receiving(link)) region_source_.on_neighbour_sends(now, link);
   if (link.streams.in() != Link::In::requested || requests_[link].is_cancelled || requests_[link].is_replay)
     return;
-  claim_source(now, link, timing::catch_up_stall);
+  claim_source(now, link, stall_max(link));
 }
 
 void CatchUpClient::on_round(Now now) {
@@ -58,7 +58,7 @@ void CatchUpClient::on_round(Now now) {
 void CatchUpClient::coordinate(Now now, Link& link) {
   CatchUpRequest& state = requests_[link];
   const bool may_tell = link.speaks_replays() && outbox_.can_send(link, Priority::control);
-  // While this node copies from a neighbour, another relay serves the writer better.
+  if (may_tell && copies_from_neighbour(now)) outbox_.send(link, CatchUpNotice{.declines = true});
   const Link* const source = has_other_source(now, link) ? links_.with(source_.peer) : nullptr;
   const bool awaits_region = region_source_.is_taken(now) || (source != nullptr && !source->is_near());
   if (may_tell && (state.deferred_at || state.is_cancelled) && link.relays() && awaits_region)
@@ -203,6 +203,7 @@ void CatchUpClient::request_if_due(Now now) {
     exchange_testimony(now, link);
     CatchUpRequest& state = requests_[link];
     const bool is_unrequested = link.streams.in() == Link::In::unrequested;
+    if (prefers_neighbour(now, link) && !resync_.awaits(link)) continue;
     const Hlc behind = replica_.unsafe_up_to(link.progress.gc_horizons());
     if (behind.is_zero()) {
       state.behind_since.reset();
@@ -322,6 +323,33 @@ bool CatchUpClient::lacks_much(const Link& link) const {
          });
 }
 
+/// Returns true while this node lacks its first copy, and a neighbour that has joined is sending it or is about to.
+bool CatchUpClient::copies_from_neighbour(Now now) const {
+  if (ever_caught_up_ && cluster_.lifecycle.is_copied()) return false;
+  return links_.any_established([&](const Link& link) {
+    const SteadyMs advanced_at = std::max(requests_[link].advanced_at, link.session.opened_at());
+    return is_live_neighbour(now, link) && !link.roles.is_joining() && !link.peer().address.empty() &&
+           link.streams.in() != Link::In::live && now.steady - advanced_at < timing::takeover_wait;
+  });
+}
+
+/// Returns true if the peer is in another region, and must not be asked yet, because it would send the whole data
+/// set that a neighbour has too. Its link may have opened just before those of the neighbours.
+bool CatchUpClient::prefers_neighbour(Now now, const Link& link) const {
+  if (link.is_near()) return false;
+  if (copies_from_neighbour(now)) return true;
+  if (ever_caught_up_ || now.steady - link.session.opened_at() >= timing::catch_up_stall) return false;
+  return std::ranges::any_of(cluster_.peers.running_members(), [&](const Member* member) {
+    return cluster_.peers.lacks_link(*member) && !cluster_.dialer.has_failed(member->address);
+  });
+}
+
+/// Returns how long a catch-up may pause before another peer is asked. A second source repeats the whole first
+/// copy, so a neighbour that sends it keeps its turn for as long as it counts as alive.
+Ms CatchUpClient::stall_max(const Link& link) const {
+  return link.is_near() && !ever_caught_up_ ? timing::takeover_wait : timing::catch_up_stall;
+}
+
 /// Returns true if the request to this peer must wait for another peer's catch-up. A node that has caught up
 /// before lets a neighbour wait for a limited time only, because it may have writes that the other peer lacks.
 bool CatchUpClient::is_deferred(Now now, const Link& link) {
@@ -376,7 +404,7 @@ void CatchUpClient::request(Now now, Link& link, Request what, bool is_replay) {
   requests_[link].is_for_region = what == Request::catch_up && !is_replay && !link.is_near() &&
                                   (ever_caught_up_ ? lacks_much(link) : is_large(link));
   if (requests_[link].is_for_region) region_source_.on_progress(now, link, false);
-  if (!is_replay) claim_source(now, link, timing::catch_up_stall);
+  if (!is_replay) claim_source(now, link, stall_max(link));
   if (auto kept = cut_off_.extract(link.peer().origin); kept && !requests_[link].current)
     requests_[link].current = std::move(kept.mapped());
   send_request(now, link, what);

@@ -126,6 +126,9 @@ class CatchUpClient : Component {
   [[nodiscard]] Ms patience_with(Now now, const Link& forgetful) const;
   [[nodiscard]] bool expects_neighbour(Now now, const Link& peer) const;
   [[nodiscard]] bool lacks_much(const Link& link) const;
+  [[nodiscard]] bool copies_from_neighbour(Now now) const;
+  [[nodiscard]] bool prefers_neighbour(Now now, const Link& link) const;
+  [[nodiscard]] Ms stall_max(const Link& link) const;
   [[nodiscard]] bool is_deferred(Now now, const Link& link);
   [[nodiscard]] bool has_other_source(Now now, const Link& link) const {
     return now.steady < source_.until && source_.peer != link.peer().origin;

@@ -24,6 +24,7 @@ void Sender::on_established(Now now, Link& link) {
 /// values of all waiting writers together may add only an eighth to that catch-up. Erases and sessions always go.
 void Sender::on_postponed(Now now, Link& link, const CatchUpNotice& notice) {
   constexpr std::int64_t round_bytes_min = 256;
+  if (notice.declines) return link.receipts.on_declined(now.steady);
   link.receipts.on_postponed(now.steady);
   const std::int64_t round_bytes = notice.round_bytes;
   const std::int64_t writers =

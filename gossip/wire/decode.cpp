@@ -188,7 +188,8 @@ Receipt decode_one(schema::Receipt::Reader from) {
 CatchUpNotice decode_one(schema::CatchUpNotice::Reader from) {
   return {.is_complete = from.getIsComplete(),
           .is_settled = from.getIsSettled(),
-          .round_bytes = from.getRoundBytes()};
+          .round_bytes = from.getRoundBytes(),
+          .declines = from.getDeclines()};
 }
 
 Acknowledgements decode_one(schema::Acknowledgements::Reader from) {

@@ -489,6 +489,7 @@ Frame encode_one(const CatchUpNotice& notice) {
     to.setIsComplete(notice.is_complete);
     to.setIsSettled(notice.is_settled);
     to.setRoundBytes(notice.round_bytes);
+    to.setDeclines(notice.declines);
   });
 }
 

@@ -541,7 +541,10 @@ class Text {
     for (const bool mark : m.marks) line(mark);
     add(m.records);
   }
-  void add(const CatchUpNotice& m) { line("catchUpNotice", m.is_complete, m.is_settled, m.round_bytes); }
+  void add(const CatchUpNotice& m) {
+    line("catchUpNotice", m.is_complete, m.is_settled, m.round_bytes);
+    if (m.declines) line("declines");
+  }
   void add(const Candidacy& m) {
     line("candidacy", static_cast<int>(m.rank), m.term, m.yields_to, m.after.raw, m.is_joining,
          m.stands_aside);
