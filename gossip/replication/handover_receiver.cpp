@@ -81,6 +81,7 @@ void HandoverReceiver::on_offer(Now now, Link& link, const ReceivedHandover& off
   std::optional<unsigned> band;
   if (link.peer().version >= protocol_version_of_read_reports) band = offer.band;
   for (std::size_t i = 0; i < offer.records.size(); ++i) {
+    if (i % Replica::prefetch_batch == 0) replica_.prefetch(std::span{offer.records}.subspan(i));
     const crdt::Meta& meta = offer.records[i].meta;
     answer.marks.push_back(meta.as_of > unsafe && wants(now, meta, offer.marks[i], band));
     wants_copies = wants_copies || (answer.marks.back() && !offer.marks[i]);

@@ -6,10 +6,11 @@
 namespace geolru::gossip {
 namespace {
 
-/// An offer lists at most this many values. It also ends once they have this many bytes, which bounds the
-/// time that a live write waits behind them.
-constexpr std::size_t offer_values_max = 1'024;
-constexpr std::size_t offer_bytes_max = 2 * limits::records_frame_bytes_target;
+constexpr std::size_t offer_values_max = limits::records_per_frame_max;
+/// The values that answer one offer end at this size, which bounds the time that a live write waits behind them.
+constexpr std::size_t wanted_bytes_max = 2 * limits::records_frame_bytes_target;
+/// An offer covers at most this many times the bytes of the previous one.
+constexpr std::size_t offer_growth_max = 8;
 /// Until the walk is complete, an offer waits for this many values. A smaller one would be mostly header.
 constexpr std::size_t offer_values_min = 128;
 /// No offer is made while the link has this many unsent bytes. The next attempt follows `busy_link_pause`.
@@ -276,7 +277,9 @@ void HandoverSender::send_offer(Now now, Link& link) {
   for (std::size_t bytes = 0; !recipient.queued.empty(); recipient.queued.pop_front()) {
     const Item& item = recipient.queued.front();
     if (items.empty()) offer.band = item.band;
-    if (items.size() == offer_values_max || bytes >= offer_bytes_max || item.band != offer.band) break;
+    if (items.size() == offer_values_max || bytes >= std::max(recipient.offer_bytes, wanted_bytes_max) ||
+        item.band != offer.band)
+      break;
     bytes += item.bytes;
     items.push_back(item);
     offer.records.push_back({.meta = item.meta});
@@ -295,21 +298,30 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
   const std::vector<Item> items = *std::exchange(recipient.offered, std::nullopt);
   is_due_ = true;
   Handover message{.kind = HandoverKind::values};
+  const bool may_repeat = walk_ && is_recipient(link);
+  std::vector<Item> repeated;
+  std::size_t offered_bytes = 0, wanted_bytes = 0;
   for (std::size_t i = 0, bytes = 0; i < items.size(); ++i) {
     const Item& item = items[i];
     const bool is_wanted = i < wanted.size() && wanted[i];
+    const bool is_excess = may_repeat && wanted_bytes >= wanted_bytes_max;
+    offered_bytes += item.bytes;
+    wanted_bytes += is_wanted ? item.bytes : 0;
+    if (is_wanted && is_excess) {
+      repeated.push_back(item);
+      continue;
+    }
     // Looks the value up again, because the key may have been written or erased since the offer. A newer
     // value is marked as most recently used (band 0). It may also be larger, so the bytes are counted again.
     auto held = is_wanted ? replica_.show(item.meta.hash) : std::nullopt;
     const bool is_served = held && store_.serves(*held, now.wall);
     const std::uint8_t band = is_served && held->meta.version() == item.meta.version() ? item.band : 0;
-    if (is_served && (band != message.band || bytes >= offer_bytes_max)) {
+    if (is_served && (band != message.band || bytes >= wanted_bytes_max)) {
       send_values(link, message);
       bytes = 0;
     }
     if (is_wanted && !outbox_.can_send(link, Priority::data)) {
-      if (walk_ && is_recipient(link)) recipient.queued.push_back(item);  // It is offered again.
-      recipient.expects_last = true;
+      if (may_repeat) repeated.push_back(item);
       continue;
     }
     if (is_served) {
@@ -321,6 +333,12 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
     release(item);
   }
   send_values(link, message);
+  recipient.queued.insert(recipient.queued.begin(), repeated.begin(), repeated.end());
+  recipient.expects_last = recipient.expects_last || !repeated.empty();
+  // The next offer is sized so that its wanted part fills an answer, if the same share of it is wanted.
+  if (items.empty()) return;
+  recipient.offer_bytes =
+      offered_bytes * wanted_bytes_max / std::max(wanted_bytes, wanted_bytes_max / offer_growth_max);
 }
 
 /// Sends the values in `message`, if there are any, and removes them from it.

@@ -64,8 +64,9 @@ class HandoverSender : Component {
     HeldShare held;  // What the peer said in its request.
     Hlc has_up_to;   // The current walk offers only the part of the share above this stamp.
     bool knows_of_drain = false;
-    bool expects_last = false;  // The walk must end with an offer that is marked as the last.
-    std::deque<Item> queued;    // Invariant: at most one offer's worth, plus one step of the walk.
+    bool expects_last = false;    // The walk must end with an offer that is marked as the last.
+    std::size_t offer_bytes = 0;  // The size of the values that the next offer covers, if above the minimum.
+    std::deque<Item> queued;      // Invariant: at most one offer's worth, plus one step of the walk.
     std::optional<std::vector<Item>> offered;  // The offer that the peer has not answered yet.
   };
   struct Walk {

@@ -1,16 +1,10 @@
 #include "gossip/replication/receiver.hpp"
 
 #include <algorithm>
-#include <array>
 #include <span>
 #include <utility>
 
 namespace geolru::gossip {
-namespace {
-
-constexpr std::size_t prefetch_batch = 16;
-
-}  // namespace
 
 Verdict Receiver::on_digest(Now now, Link& link, const Digest& digest) {
   catch_up_client_.schedule_requests();
@@ -160,7 +154,7 @@ Verdict Receiver::merge(Now now, Link& link, const ReceivedRecords& received) {
   const crdt::Provenance in_bulk = received.resync ? crdt::Provenance::resynced : crdt::Provenance::caught_up;
   if (rules.relay) sender_.schedule_relay();
   for (std::size_t i = 0; i < received.records.size(); ++i) {
-    if (i % prefetch_batch == 0) prefetch(std::span{received.records}.subspan(i));
+    if (i % Replica::prefetch_batch == 0) replica_.prefetch(std::span{received.records}.subspan(i));
     const crdt::Incoming& record = received.records[i];
     ++stats_.records_in;
     if (record.has_value || record.large_bytes != 0) ++stats_.values_in;
@@ -194,14 +188,6 @@ Verdict Receiver::merge(Now now, Link& link, const ReceivedRecords& received) {
   }
   if (!received.early) catch_up_client_.note_resume_token(link, received);
   return Ok{};
-}
-
-/// Prefetches the store's memory for the next few records, so that their cache misses overlap.
-void Receiver::prefetch(std::span<const crdt::Incoming> records) {
-  std::array<crdt::KeyHash, prefetch_batch> hashes;
-  const std::size_t size = std::min(records.size(), hashes.size());
-  for (std::size_t i = 0; i < size; ++i) hashes[i] = records[i].meta.hash;
-  store_.prepare_writes(std::span{hashes}.first(size));
 }
 
 void Receiver::count(crdt::Applied applied) {

@@ -67,7 +67,6 @@ class Receiver : Component {
 
   [[nodiscard]] bool skips(const Link& link, std::uint32_t stream) const;
   [[nodiscard]] Verdict merge(Now now, Link& link, const ReceivedRecords& received);
-  void prefetch(std::span<const crdt::Incoming> records);
   void count(crdt::Applied applied);
   void refuse(Now now, Link& link, std::uint32_t stream, const Stamp& stamp);
   void refuse_record(Now now, Link& link, const ReceivedRecords& received, const crdt::Meta& meta);

@@ -1,5 +1,7 @@
 #include "gossip/replication/replica.hpp"
 
+#include <array>
+
 namespace geolru::gossip {
 
 const Stamps& Replica::gc_horizons() {
@@ -93,6 +95,13 @@ crdt::ApplyRules Replica::rules_for(const Link& link, bool is_late) {
   crdt::ApplyRules rules{.unsafe_up_to = unsafe_for(link, is_late), .relay = link.relays()};
   rules.gc_horizons_revision = gc_horizons_revision_;
   return rules;
+}
+
+void Replica::prefetch(std::span<const crdt::Incoming> records) const {
+  std::array<crdt::KeyHash, prefetch_batch> hashes;
+  const std::size_t size = std::min(records.size(), hashes.size());
+  for (std::size_t i = 0; i < size; ++i) hashes[i] = records[i].meta.hash;
+  store_.prepare_writes(std::span{hashes}.first(size));
 }
 
 crdt::Applied Replica::apply(Now now, const crdt::Incoming& record, crdt::AdmittedHlc admitted,

@@ -71,6 +71,9 @@ class Replica : Component {
   [[nodiscard]] bool covers(const Stamp& write) const {
     return write.origin == store_.self() || write.hlc <= watermarks_.of(write.origin);
   }
+  /// Prefetches the store's memory for the first `prefetch_batch` records, so that their cache misses overlap.
+  void prefetch(std::span<const crdt::Incoming> records) const;
+  static constexpr std::size_t prefetch_batch = 16;
   /// Merges a record into the store. Returns `outdated` if the caller must retry with new rules: the GC
   /// horizons have changed, or the store's table of origins was full and an entry has been freed.
   [[nodiscard]] crdt::Applied apply(Now now, const crdt::Incoming& record, crdt::AdmittedHlc admitted,
