@@ -238,7 +238,10 @@ void MemberEngine::wake(Now now) {
   if (now.steady >= outbox_.log_due()) outbox_.flush_log_if_due(now, false);
   if (is_due(Timer::resync)) r.catch_up_client.drop_some_unconfirmed(now);
   if (is_due(Timer::restoration)) r.restoration.on_tick(now);
-  if (r.restoration.take_dropped()) r.handover_receiver.start_over();
+  if (r.restoration.take_dropped()) {
+    r.replica.completeness().give_up();
+    r.handover_receiver.start_over();
+  }
   if (is_due(Timer::audits)) r.auditor.resume(now);
   if (is_due(Timer::handover)) r.handover_sender.pump_if_due(now);
   if (is_due(Timer::protection)) r.handover_receiver.protect_some(now);
@@ -264,6 +267,10 @@ void MemberEngine::on_round(Now now) {
   cluster_.impairments.on_round(
       now, cluster_.lifecycle.is_copied() && replication_.catch_up_client.ever_caught_up());
   replication_.replica.keep_uncovered(now);
+  const CatchUpClient& client = replication_.catch_up_client;
+  replication_.replica.completeness().review(now, client.ever_caught_up() && !client.resync().is_running() &&
+                                                      !cluster_.lifecycle.withholds() &&
+                                                      cluster_.freshness.is_caught_up(now));
   store_.set_applied_before(cluster_.freshness.applied_before(now));
   replication_.backlog.update_acknowledged(now);
   cluster_.roster.spread_news();
@@ -390,6 +397,8 @@ SavedState MemberEngine::save(Now now) {
   // Records that this node holds its whole share of the region's keys, unless it has evicted values. Without
   // that record, the neighbours offer the share again after the restart.
   if (!replication_.replica.has_evicted()) saved.share = replication_.handover_receiver.held_share();
+  replication_.replica.completeness().review(now, saved.was_confirmed);
+  saved.holds_all = replication_.replica.completeness().holds_all();
   return saved;
 }
 

@@ -33,6 +33,8 @@ struct SavedState {
   /// The time of saving, unless the saving run never caught up: its previous downtime then continues.
   WallMs last_down_since = {};
   bool continues_downtime = false;
+  /// The snapshot has the value of every write that the node has had. Implies `was_confirmed`.
+  bool holds_all = false;
 
   friend bool operator==(const SavedState&, const SavedState&) = default;
 };

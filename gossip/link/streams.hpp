@@ -24,6 +24,7 @@ class PeerProgress {
   void on_heartbeat(const Heartbeat& heartbeat, Hlc acknowledged) {
     noticed_ = std::max(noticed_, heartbeat.noticed.is_zero() ? acknowledged : heartbeat.noticed);
     skips_follower_ = heartbeat.skips_follower;
+    holds_all_ = heartbeat.holds_all;
     if (!heartbeat.slow_follower.empty()) slow_follower_ = heartbeat.slow_follower;
     has_values_up_to_ =
         std::max(has_values_up_to_, heartbeat.awaits_value.is_zero()
@@ -35,6 +36,8 @@ class PeerProgress {
   /// Returns the stamp up to which the peer's followers have applied this node's writes. The stamp ignores
   /// any follower that is so slow that the peer has stopped waiting for it.
   [[nodiscard]] Hlc noticed() const { return noticed_; }
+  /// Returns true if the peer has room and every value, according to its last heartbeat.
+  [[nodiscard]] bool holds_all() const { return holds_all_; }
   [[nodiscard]] bool skips_follower() const { return skips_follower_; }
   /// Returns the name of the peer's follower that was last slow to acknowledge, or an empty string.
   [[nodiscard]] const std::string& slow_follower() const { return slow_follower_; }
@@ -61,7 +64,7 @@ class PeerProgress {
   Stamps gc_horizons_, streamed_;
   std::string slow_follower_;
   Hlc noticed_, has_values_up_to_;
-  bool is_quarantined_ = false, skips_follower_ = false;
+  bool is_quarantined_ = false, skips_follower_ = false, holds_all_ = false;
 };
 
 class LinkRoles {

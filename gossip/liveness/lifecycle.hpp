@@ -65,6 +65,7 @@ class Lifecycle : Component {
   [[nodiscard]] bool copies_late(Now now) const {
     return has_begun_copy_ && !has_copied(now) && !is_joining(now) && !is_leaving();
   }
+  [[nodiscard]] bool withholds() const { return withholds_; }
   [[nodiscard]] bool has_unresolved_seed() const { return !unresolved_seeds_.empty(); }
   /// Returns true if the first copy has not advanced for `connect_timeout`, counted from the start if none has begun.
   [[nodiscard]] bool is_overdue(Now now) const {

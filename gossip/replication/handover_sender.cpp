@@ -156,7 +156,8 @@ void HandoverSender::begin_walk() {
     Walk walk{.before = {settled_, store_.self(), options_.copies},
               .after = {members, store_.self(), options_.copies},
               .keeps_idle_values = ownership_.is_draining() && options_.saves_store && replica_.has_evicted(),
-              .replaces_all = gone.size() == settled_.size()};
+              .replaces_all = gone.size() == settled_.size(),
+              .only_adds = gone.empty()};
     Members gaining = members;
     std::erase_if(gaining, [&](const auto& member) {
       return includes_value(settled_, member) && !includes_value(needy, member.origin);
@@ -183,7 +184,16 @@ bool HandoverSender::awaits_notice(Now now) const {
          });
 }
 
+/// Returns false if the current walk can have nothing for the peer.
+bool HandoverSender::may_lack_values(const Link& link) const {
+  const Recipient::Needs needs = recipients_[link].needs;
+  return is_recipient(link) && !link.progress.holds_all() &&
+         (needs == Recipient::Needs::share || (needs == Recipient::Needs::changes && !walk_->only_adds));
+}
+
 void HandoverSender::advance_walk(Now now) {
+  if (!links_.any_established([&](const Link& link) { return may_lack_values(link); }))
+    walk_->is_complete = true;
   if (walk_->is_complete) return;
   if (awaits_notice(now)) return timers_.schedule_by(Timer::handover, drain_began_at_ + drain_notice_wait);
   // The walk keeps pace with the slowest recipient, whose next answer resumes it.
@@ -225,30 +235,31 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   for (const Origin owner : walk_->after.ranked(hash, options_.copies)) {
     const Link* const link = links_.with(owner);
     if (link == nullptr) continue;
-    Recipient& recipient = recipients_[*link];
+    const Recipient& recipient = recipients_[*link];
     if (recipient.needs == Recipient::Needs::nothing_yet) continue;
     if (recipient.needs == Recipient::Needs::changes && includes_value(before, owner) && !may_be_last)
       continue;
-    enqueue(recipient, item);
+    enqueue(*link, item);
   }
 }
 
 /// Every member stores every kept value, so a share also includes those that the member does not own.
 void HandoverSender::distribute_kept(const crdt::Walked& value) {
   for (const auto& [origin, link] : links_.established()) {
-    Recipient& recipient = recipients_[*link];
-    if (recipient.needs != Recipient::Needs::share || !is_recipient(*link) ||
+    if (recipients_[*link].needs != Recipient::Needs::share || !is_recipient(*link) ||
         link->peer().version < protocol_version_of_replays ||
         includes_value(walk_->after.ranked(value.meta.hash, options_.copies), origin))
       continue;
-    enqueue(recipient, {.meta = value.meta,
-                        .bytes = value.block->footprint(),
-                        .band = static_cast<std::uint8_t>(value.band)});
+    enqueue(*link, {.meta = value.meta,
+                    .bytes = value.block->footprint(),
+                    .band = static_cast<std::uint8_t>(value.band)});
   }
 }
 
-void HandoverSender::enqueue(Recipient& recipient, const Item& item) {
-  if (recipient.needs == Recipient::Needs::share && item.meta.stamp.hlc <= recipient.has_up_to)
+void HandoverSender::enqueue(const Link& link, const Item& item) {
+  Recipient& recipient = recipients_[link];
+  if (link.progress.holds_all() ||
+      (recipient.needs == Recipient::Needs::share && item.meta.stamp.hlc <= recipient.has_up_to))
     return release(item);
   // The scan visits values in groups of similar recency (bands), starting with band 0, the most recent. A
   // value that was used during the scan has a lower band than the one being visited. It goes to the front

@@ -76,6 +76,7 @@ class HandoverSender : Component {
     /// displace no entry of a neighbour. Before the first eviction, all values are treated as in use.
     bool keeps_idle_values = false;
     bool replaces_all = false;  // No member of `before` is unchanged, as when zones take effect.
+    bool only_adds = false;     // Every member of `before` is unchanged, so only the new ones gain keys.
     /// The owners as seen by each member that joined, left or needs its share. A key that none of those
     /// members owns needs no offer. Empty if there are too many members for this test to save time.
     std::vector<crdt::Owners> affected = {};
@@ -89,10 +90,11 @@ class HandoverSender : Component {
   [[nodiscard]] bool announce_drain();
   void begin_walk();
   [[nodiscard]] bool awaits_notice(Now now) const;
+  [[nodiscard]] bool may_lack_values(const Link& link) const;
   void advance_walk(Now now);
   void distribute(const crdt::Walked& value);
   void distribute_kept(const crdt::Walked& value);
-  void enqueue(Recipient& recipient, const Item& item);
+  void enqueue(const Link& link, const Item& item);
   void release(const Item& item);
   void send_offer(Now now, Link& link);
   void send_values(Link& link, Handover& message);

@@ -230,6 +230,7 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   streams_[link].live = heartbeat.stream;
   if (!heartbeat.complete && !heartbeat.watermarks.empty()) link.progress.on_streamed(heartbeat.watermarks);
   if (heartbeat.resync) {
+    if (!heartbeat.holds_all) replica_.completeness().give_up();
     promised->watermarks = std::move(watermarks);
     resync_.begin_ending(std::move(*promised));
     return catch_up_client_.drop_some_unconfirmed(now);

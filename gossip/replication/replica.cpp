@@ -108,10 +108,14 @@ crdt::Applied Replica::apply(Now now, const crdt::Incoming& record, crdt::Admitt
                              const crdt::ApplyRules& rules) {
   if (recent_writers_.size() < limits::digest_rows_max) recent_writers_.insert(record.meta.stamp.origin);
   const crdt::Applied applied = store_.apply(record, admitted, rules, now.wall);
-  if (applied == crdt::Applied::refused && origin_evictor_.evict_from_store(now))
+  if (applied == crdt::Applied::refused && origin_evictor_.evict_from_store(now)) {
+    completeness_.give_up();
     return crdt::Applied::outdated;
-  if (applied == crdt::Applied::stubbed && !record.meta.deleted && record.meta.expires() > now.wall)
+  }
+  if (applied == crdt::Applied::stubbed && !record.meta.deleted && record.meta.expires() > now.wall) {
     ++values_stubbed_;
+    completeness_.on_stub(now, record.meta.hash);
+  }
   return applied;
 }
 

@@ -9,6 +9,7 @@
 #include "crdt/store/engine_store.hpp"
 #include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
+#include "gossip/replication/completeness.hpp"
 
 namespace geolru::gossip {
 
@@ -19,7 +20,8 @@ class Replica : Component {
       : Component{context},
         watermarks_{watermarks},
         origin_evictor_{origin_evictor},
-        clock_watch_{clock_watch} {
+        clock_watch_{clock_watch},
+        completeness_{context} {
     for (const Origin origin : store_.origins_held()) recent_writers_.insert(origin);
     recent_writers_.insert(store_.self());
   }
@@ -101,6 +103,7 @@ class Replica : Component {
   [[nodiscard]] std::uint64_t values_lacked() const {
     return values_stubbed_ + stats_.values_dropped_by_resync + (options_.restart.restored ? 1 : 0);
   }
+  [[nodiscard]] Completeness& completeness() { return completeness_; }
   /// Returns true if the store has ever been full.
   [[nodiscard]] bool has_evicted() { return has_evicted_ = has_evicted_ || store_.stats().evictions != 0; }
 
@@ -156,6 +159,7 @@ class Replica : Component {
   Watermarks& watermarks_;
   OriginEvictor& origin_evictor_;
   const ClockWatch& clock_watch_;
+  Completeness completeness_;
   Stamps gc_horizons_;  // A cache of the store's GC horizons, as of `gc_horizons_revision_`.
   std::uint64_t gc_horizons_revision_ = ~std::uint64_t{0};
   bool is_cache_whole_ = false;  // False if `gc_horizons_` needs a rebuild, not an incremental update.

@@ -122,6 +122,7 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
   heartbeat.awaits_value = transfers_.oldest_awaited(link);
   if (options_.serves_followers && link.is_near())
     barrier_.complete(link, heartbeats_[link].acknowledged, heartbeat);
+  heartbeat.holds_all = (link.is_near() || heartbeat.resync) && replica_.completeness().holds_all();
   if (link.speaks_spares()) {
     const std::uint64_t lacked = replica_.values_lacked();
     heartbeat.lacks_values =

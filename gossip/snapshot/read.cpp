@@ -75,7 +75,9 @@ SavedState take_state(BlockReader& in) {
   state.closed = Hlc{in.take<std::uint64_t>()};
   state.down_since = take_time(in);
   if (const WallMs since = take_time(in); since != WallMs{}) state.witness_since = since;
-  state.was_confirmed = in.take<std::uint8_t>() != 0;
+  const auto confirmed = in.take<std::uint8_t>();
+  state.was_confirmed = confirmed != 0;
+  state.holds_all = confirmed == 2;
   if (in.version() >= 2) {
     state.doubted_up_to = Hlc{in.take<std::uint64_t>()};
     in.require(state.doubted_up_to <= state.closed, "a stamp is later than the close");
@@ -119,11 +121,12 @@ class Selection {
 
   /// Returns whether to restore the next value, which has this age.
   [[nodiscard]] bool takes(std::uint32_t age) {
-    if (last_quota_ == any || age < all_below_) return true;
+    if (takes_all() || age < all_below_) return true;
     if (age > last_age_max_ || last_quota_ == 0) return false;
     --last_quota_;
     return true;
   }
+  [[nodiscard]] bool takes_all() const { return last_quota_ == any; }
   [[nodiscard]] std::uint64_t values() const { return values_; }
 
  private:
@@ -216,6 +219,7 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, Ms max_
   Selection selection{in, store};
   in.require(!in.has_more(), "the header is too long");
   restored.values_saved = selection.values();
+  restored.state.holds_all = restored.state.holds_all && selection.takes_all();
   if (store.options().replicated) {
     // If the stubs do not all fit, those that the watermarks cover must be forgotten first. No peer is known
     // to have acknowledged any, so they may use the reserve, as they did before the close.

@@ -178,7 +178,8 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .noticed = Hlc{from.getNoticed()},
           .skips_follower = from.getSkipsFollower(),
           .awaits_value = Hlc{from.getAwaitsValue()},
-          .slow_follower = name(from.getSlowFollower())};
+          .slow_follower = name(from.getSlowFollower()),
+          .holds_all = from.getHoldsAll()};
 }
 
 Receipt decode_one(schema::Receipt::Reader from) {

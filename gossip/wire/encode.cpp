@@ -314,6 +314,7 @@ Frame encode_one(const Heartbeat& heartbeat) {
     to.setPong(heartbeat.pong);
     to.setHeldMs(heartbeat.held_ms);
     to.setLacksValues(heartbeat.lacks_values);
+    to.setHoldsAll(heartbeat.holds_all);
   });
 }
 

@@ -234,6 +234,7 @@ struct Heartbeat {
   skipsFollower @13 :Bool;  # Since protocol 8. `noticed` leaves out a follower that is late.
   awaitsValue @14 :UInt64;  # Since protocol 9. The receiver's oldest write whose large value has not arrived.
   slowFollower @15 :Text;   # Since protocol 10. The name of a follower that has just been slow to acknowledge.
+  holdsAll @16 :Bool;       # Since protocol 10. The sender has room and every value, and needs no hand-over.
 }
 
 struct Refused {

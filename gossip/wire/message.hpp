@@ -255,6 +255,8 @@ struct Heartbeat {
   Hlc awaits_value = {};
   /// The name of a follower of the sender that has been slow to acknowledge since the last heartbeat, if any.
   std::string slow_follower = {};
+  bool holds_all =
+      false;  ///< The sender has caught up, has room, and holds the value of every write that it has had.
 };
 
 /// Tells a peer that it sent a write stamped too far in the future. The rest of that stream is ignored.

@@ -485,6 +485,7 @@ class Text {
     if (!m.slow_follower.empty()) line("slow", m.slow_follower);
     line("close", m.stream, m.complete, m.resync, m.answer, n(m.wall), m.ping, m.pong, m.held_ms);
     line(m.lacks_values);
+    if (m.holds_all) line("holds all");
     for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons, &m.acknowledged}) {
       for (const auto& [origin, stamp] : *stamps) line(n(origin), stamp.raw);
       line("end");
