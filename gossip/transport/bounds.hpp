@@ -79,6 +79,8 @@ inline constexpr Ms sweep_pass{2'000};
 inline constexpr Ms census_period{2'000};
 inline constexpr std::size_t sweep_slots_min = 1024;
 inline constexpr std::size_t sweep_slots_max = 65'536;
+/// On the network thread, a step pauses for a millisecond whenever it has run for this long.
+inline constexpr std::chrono::microseconds sweep_turn_max{500};
 
 static_assert(lookups_at_once_max <= lookup_threads_max);
 static_assert(written_per_turn_max >= write_bytes_max);

@@ -36,7 +36,7 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
                ? nullptr
                : std::make_unique<TlsContext>(options.security, options.engine.cluster)},
       waker_{std::make_shared<Waker>(loop_.get())},
-      upkeep_{store},
+      upkeep_{store, /*takes_turns=*/true},
       open_buffer_(tls_ ? opened_bytes_max : 0) {
   // If construction fails, close the waker's libuv handle explicitly. The Waker's destructor may run too late
   // for that, because a resolver thread may share ownership of the Waker.

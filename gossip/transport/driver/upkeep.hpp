@@ -6,27 +6,27 @@
 
 #include "gossip/engine.hpp"
 #include "gossip/transport/bounds.hpp"
+#include "gossip/transport/node_clock.hpp"
 
 namespace geolru::gossip::transport {
 
 class Upkeep {
  public:
-  explicit Upkeep(crdt::EngineStore& store) : store_{store} {}
+  /// Set `takes_turns` if callers may be waiting for the thread that calls run().
+  Upkeep(crdt::EngineStore& store, bool takes_turns) : store_{store}, takes_turns_{takes_turns} {}
 
   /// Frees the expired entries in the next part of the store, if that is due. While the store is empty, only
   /// checks once per `census_period` whether it still is.
   void run(Now now) {
     if (now.steady < due_) return;
-    if (now.steady >= census_due_) {
-      const auto stats = store_.stats();
-      const auto slots = stats.live + stats.stubs + stats.dropped;
-      empty_ = slots == 0;
-      step_ = std::clamp<std::size_t>(slots / (sweep_pass / sweep_period), sweep_slots_min, sweep_slots_max);
-      census_due_ = now.steady + census_period;
+    if (left_ == 0) begin_step(now.steady);
+    const auto until = std::chrono::steady_clock::now() + sweep_turn_max;
+    while (left_ != 0 && (!takes_turns_ || std::chrono::steady_clock::now() < until)) {
+      const std::size_t slots = takes_turns_ ? std::min(left_, sweep_slots_min) : left_;
+      left_ -= slots;
+      store_.sweep(slots, now.wall);
     }
-    store_.samples().run_reader(now.steady);
-    if (!empty_) store_.sweep(step_, now.wall);
-    due_ = empty_ ? census_due_ : now.steady + sweep_period;
+    due_ = left_ != 0 ? steady_now() + Ms{1} : empty_ ? census_due_ : next_step_at_;
   }
 
   /// Called when the store may have changed. Resumes sweeping if the store was empty at the last count.
@@ -37,10 +37,25 @@ class Upkeep {
   [[nodiscard]] SteadyMs due() const { return due_; }
 
  private:
+  void begin_step(SteadyMs now) {
+    if (now >= census_due_) {
+      const auto stats = store_.stats();
+      const auto slots = stats.live + stats.stubs + stats.dropped;
+      empty_ = slots == 0;
+      step_ = std::clamp<std::size_t>(slots / (sweep_pass / sweep_period), sweep_slots_min, sweep_slots_max);
+      census_due_ = now + census_period;
+    }
+    store_.samples().run_reader(now);
+    left_ = empty_ ? 0 : step_;
+    next_step_at_ = now + sweep_period;
+  }
+
   crdt::EngineStore& store_;
-  SteadyMs due_{};
+  const bool takes_turns_;
+  SteadyMs due_{}, next_step_at_{};
   SteadyMs census_due_{};
   std::size_t step_ = sweep_slots_min;
+  std::size_t left_ = 0;  // The slots of the current step that are still to be visited.
   bool empty_ = false;
 };
 
