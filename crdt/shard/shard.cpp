@@ -171,7 +171,7 @@ void Shard::note_return(Place place) {
 void Shard::drop_entry(const Index::Cell& cell, Place place) {
   erase_superseded();
   Block* const block = cell.block();
-  if (!confirmed_.empty()) confirmed_[index_.number_of(cell)] = {};
+  if (!confirmed_.empty()) confirm(cell, place, {});
   index_.erase(cell, place);
   origins_.release(block->origin());
   retire(block);
@@ -272,7 +272,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
   Index::Cell cell = known.cell;
   if (cell) {
     Block* const old = known.block();
-    if (!confirmed_.empty()) confirmed_[index_.number_of(known.cell)] = {};
+    if (!confirmed_.empty()) confirm(known.cell, write.place, {});
     index_.replace(known.cell, write.place, put);
     origins_.release(old->origin());
     retire(old);

@@ -186,9 +186,15 @@ class Shard {
     return index_.number_of(cell) < confirmed_.size() ? confirmed_[index_.number_of(cell)] : Confirming{};
   }
   /// Must be called before `confirm`. Throws std::bad_alloc.
-  void prepare_confirming() { confirmed_.resize(index_.cells()); }
-  void confirm(const Index::Cell& cell, Confirming part) { confirmed_[index_.number_of(cell)] = part; }
-  void forget_confirmed() { confirmed_ = std::vector<Confirming>{}; }
+  void prepare_confirming() {
+    next_confirmed_.resize(index_.next_cells());
+    confirmed_.resize(index_.cells());
+  }
+  void confirm(const Index::Cell& cell, Place place, Confirming part);
+  void forget_confirmed() {
+    confirmed_ = std::vector<Confirming>{};
+    next_confirmed_ = std::vector<Confirming>{};
+  }
 
   // -- Upkeep, in shard_upkeep.cpp -------------------------------------------------------------------
 
@@ -346,7 +352,8 @@ class Shard {
   alignas(64) StubLedger ledger_;
   alignas(64) Evictor evictor_;
   DroppedTables dropped_;
-  std::vector<Confirming> confirmed_;  // Indexed by cell number. Empty unless a resync is running.
+  std::vector<Confirming> confirmed_;       // Indexed by cell number. Empty unless a resync is running.
+  std::vector<Confirming> next_confirmed_;  // The same for the table of a rebuild.
   // Number of leading groups that this round of compaction has yet to examine.
   std::atomic<std::size_t> groups_to_move_{0};
   Version cleared_;  // The latest clear: older versions are dead.

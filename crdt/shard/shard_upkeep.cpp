@@ -11,6 +11,9 @@ namespace {
 
 /// Number of groups by which compaction prefetches ahead.
 constexpr std::size_t groups_ahead_of_moves = 12;
+/// All shards grow at about the same time, and one turn of a catch-up inserts into each of them. So a large table
+/// grows in steps that are this much smaller.
+constexpr std::size_t slow_growth_share = 16;
 constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
 
 }  // namespace
@@ -85,27 +88,30 @@ bool Shard::sweep(WallMs now, std::size_t looks) {
   return ends_round && ledger_.is_sifted();
 }
 
-/// Does one step of a rebuild. During a resync it does the whole rebuild, because confirmations are indexed
-/// by cell number.
+[[gnu::noinline]] void Shard::confirm(const Index::Cell& cell, Place place, Confirming part) {
+  confirmed_[index_.number_of(cell)] = part;
+  if (const auto copy = index_.next_number_of(cell, place)) next_confirmed_[*copy] = part;
+}
+
+/// Does one step of a rebuild. A resync's confirmations are indexed by cell number, so they move with the entries.
 [[gnu::noinline]] void Shard::rebuild_index() {
   const std::size_t groups = index_.groups_wanted();
-  std::vector<Confirming> confirmed;
-  if (!confirmed_.empty()) confirmed.resize(Index::cells_of(groups));
+  const bool grows_slowly = index_.is_full() && index_.groups() > 2 * Index::groups_per_step;
+  if (!confirmed_.empty() && !index_.is_rebuilding()) next_confirmed_.assign(Index::cells_of(groups), {});
   std::unique_ptr<Index::Table> outgrown = index_.rebuild(
-      groups, confirmed_.empty() ? Index::groups_per_step : index_.groups(),
+      groups, Index::groups_per_step / (grows_slowly ? slow_growth_share : 1),
       [&](const Block& block) { return options_.place_of(block); },
       [&](std::size_t from, std::size_t to) {
-        if (!confirmed_.empty()) confirmed[to] = confirmed_[from];
+        if (!confirmed_.empty()) next_confirmed_[to] = confirmed_[from];
       });
   if (!outgrown) return;
-  confirmed_ = std::move(confirmed);
+  confirmed_ = std::exchange(next_confirmed_, {});
   leave_table();
   retire_table(epochs_, std::move(outgrown));
 }
 
 void Shard::shrink_index() noexcept {
-  // During a resync a rebuild is made all at once, and would hold up writers. A table that is too large can
-  // wait.
+  // A resync drops entries in the order of their places, so the others would crowd the end of a smaller table.
   if (!confirmed_.empty()) return;
   if (!index_.is_sparse() && !index_.is_rebuilding()) return;
   try {

@@ -133,7 +133,7 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
     if (rules.confirms != Confirming{} && is_held_there) {
       const Known held = wins ? shard.find(key) : known;
       if (held.cell && shard.meta_of(key, held).version() == meta.version())
-        shard.confirm(held.cell, rules.confirms);
+        shard.confirm(held.cell, key.place, rules.confirms);
     }
     if (applied == Applied::stored && !rules.is_missed)
       stored.may_go = shard.evictor().may_go_for(meta.hash, *stored.block);

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -141,6 +142,13 @@ class Index {
   };
   /// The number of a cell among the `cells()`.
   [[nodiscard]] std::size_t number_of(Cell cell) const { return number_in(table(), cell); }
+
+  /// Returns the number of the entry's cell in the table that is being built, if it has been copied there.
+  [[nodiscard]] std::optional<std::size_t> next_number_of(Cell cell, Place place) const {
+    return is_copied(cell) ? std::optional{number_in(*next_, copy_of(cell, place))} : std::nullopt;
+  }
+  /// Returns the number of cells of the table that is being built, or 0.
+  [[nodiscard]] std::size_t next_cells() const { return next_ ? cells_of(next_->count) : 0; }
 
   /// The cell of the entry for whose block `matches(block)` holds among those at such places; or none.
   template <typename Matches>
