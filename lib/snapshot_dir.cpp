@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <filesystem>
 #include <system_error>
+#include <tuple>
 
 #include "crdt/text.hpp"
 #include "lib/config/setup.hpp"
@@ -24,6 +25,8 @@ constexpr const char* snapshot_name = "snapshot";
 constexpr const char* aside_name = "snapshot.tmp";
 /// The kernel is asked to start writing after this many bytes, so that the final sync has little left to do.
 constexpr off_t writeback_bytes = 8 * 1024 * 1024;
+/// A snapshot that the process has twice failed to survive would probably keep it from ever starting.
+constexpr off_t interrupted_loads_max = 2;
 
 /// Thrown to stop writing a snapshot that a write to the cache has outdated.
 struct Outdated {};
@@ -158,67 +161,82 @@ void SnapshotDir::remove_snapshot() const {
 
 // -- Starting ----------------------------------------------------------------------------------------
 
-/// Deletes what a killed run has left, and reports now whatever would keep `save` from writing a snapshot.
-void SnapshotDir::check_writable() {
+/// Reports now whatever would keep `save` from writing a snapshot, and what an earlier run has left unfinished.
+/// Then counts this start as an interrupted load, until "snapshot.tmp" is deleted. Returns the previous count.
+off_t SnapshotDir::mark_load() {
   for (const char* name : {snapshot_name, aside_name}) {
     if (!is_foreign(name)) continue;
-    return log(
-        Severity::error, Quoted{path_ + "/" + name},
+    log(Severity::error, Quoted{path_ + "/" + name},
         " is not a snapshot that this user can read, and is left alone. No snapshot can be saved while it is "
         "there; delete it, or give the cache a snapshot_dir of its own");
+    return 0;
   }
+  struct stat left {};
+  if (::fstatat(directory_.get(), aside_name, &left, 0) == 0 && !exists_in(directory_.get(), snapshot_name)) {
+    log(Severity::warning, "there is no snapshot in ", Quoted{path_},
+        ", because the last save failed or was interrupted. See the end of that run's log, and allow a stop "
+        "enough time");
+  }
+  const off_t interrupted = left.st_size <= interrupted_loads_max ? left.st_size : 0;
   ::unlinkat(directory_.get(), aside_name, 0);
-  if (open_file(aside_name, O_WRONLY | O_CREAT | O_EXCL)) {
-    ::unlinkat(directory_.get(), aside_name, 0);
-    return;
+  if (const FileDescriptor mark = open_file(aside_name, O_WRONLY | O_CREAT | O_EXCL)) {
+    const off_t count = std::min(interrupted + 1, interrupted_loads_max);
+    if (static_cast<rlim_t>(count) <= file_size_limit()) std::ignore = ::ftruncate(mark.get(), count);
+    return interrupted;
   }
   const std::string cause = std::generic_category().message(errno);
   log(Severity::error, "snapshot_dir ", Quoted{path_}, " cannot be written: ", std::string_view{cause},
       ". No snapshot can be saved; check the directory's owner, permissions and disk");
+  return interrupted;
 }
 
-/// Opens the snapshot, if there is one, and deletes it. If it stayed, it would be loaded again after a crash,
-/// and bring back the values that this run erases.
-SnapshotDir::FileDescriptor SnapshotDir::take_snapshot() {
-  if (is_foreign(snapshot_name)) return {};
-  FileDescriptor file = open_file(snapshot_name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
-  const int error = errno;
-  if (!file && error == ENOENT) return file;
+/// Returns nullopt, and leaves the store empty, if the snapshot cannot be used.
+std::optional<gossip::snapshot::Restored> SnapshotDir::load(crdt::EngineStore& store, crdt::WallMs now,
+                                                            crdt::Ms max_age, off_t interrupted) {
+  using gossip::snapshot::Unusable;
   try {
-    remove_snapshot();
-  } catch (const std::system_error& failure) {
-    log(Severity::error, "the snapshot in ", Quoted{path_}, " is not loaded, because ",
-        std::string_view{failure.what()},
-        ". Delete it before the next start, or that may load outdated values");
-    return {};
-  }
-  if (!file) throw_errno("opening it failed", error);
-  struct stat status {};
-  if (::fstat(file.get(), &status) != 0 || status.st_uid != ::geteuid())
-    throw gossip::snapshot::Unusable{"it belongs to another user"};
-  return file;
-}
-
-void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine) {
-  if (!directory_) return;
-  engine.saves_store = true;
-  check_writable();
-  try {
-    if (const FileDescriptor file = take_snapshot()) {
-      gossip::snapshot::Restored restored = gossip::snapshot::read(
-          store, cluster_, engine.restart.max_age, now,
-          [&](char* to, std::size_t size) { return read_fully(file.get(), to, size); });
-      log(Severity::info, "restored ", store.stats().live, " of ", restored.values_saved,
-          " entries from the snapshot in ", Quoted{path_}, ", which was written ", restored.age, " ago");
-      if (engine.identity == 0) engine.identity = restored.state.identity;
-      engine.restart.restored = std::move(restored.state);
-    }
-  } catch (const gossip::snapshot::Unusable& unusable) {
+    if (interrupted == interrupted_loads_max)
+      throw Unusable{
+          "loading it was interrupted twice; check the memory limit, and the time allowed for a start"};
+    const FileDescriptor file = open_file(snapshot_name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
+    if (!file) throw_errno("opening it failed");
+    struct stat status {};
+    if (::fstat(file.get(), &status) != 0 || status.st_uid != ::geteuid())
+      throw Unusable{"it belongs to another user"};
+    return gossip::snapshot::read(store, cluster_, max_age, now, [&](char* to, std::size_t size) {
+      return read_fully(file.get(), to, size);
+    });
+  } catch (const Unusable& unusable) {
     log(Severity::warning, "discarded the snapshot in ", Quoted{path_}, ", and starting empty: ");
     log_.back().text += unusable.what();
   } catch (const std::system_error& failure) {
     log(Severity::warning, "discarded the snapshot in ", Quoted{path_},
         ", and starting empty: ", std::string_view{failure.what()});
+  }
+  return std::nullopt;
+}
+
+void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine) {
+  if (!directory_) return;
+  engine.saves_store = true;
+  const off_t interrupted = mark_load();
+  const bool has_snapshot = exists_in(directory_.get(), snapshot_name) && !is_foreign(snapshot_name);
+  auto restored = has_snapshot ? load(store, now, engine.restart.max_age, interrupted) : std::nullopt;
+  if (!is_foreign(snapshot_name) && !is_foreign(aside_name)) ::unlinkat(directory_.get(), aside_name, 0);
+  try {
+    // If the snapshot stayed, it would be loaded again after a crash, and bring back the values that this run erases.
+    if (has_snapshot) remove_snapshot();
+  } catch (const std::system_error& failure) {
+    if (std::exchange(restored, std::nullopt)) store.begin_from_nothing(store.self(), now);
+    log(Severity::error, "the snapshot in ", Quoted{path_}, " is not loaded, because ",
+        std::string_view{failure.what()},
+        ". Delete it before the next start, or that may load outdated values");
+  }
+  if (restored) {
+    log(Severity::info, "restored ", store.stats().live, " of ", restored->values_saved,
+        " entries from the snapshot in ", Quoted{path_}, ", which was written ", restored->age, " ago");
+    if (engine.identity == 0) engine.identity = restored->state.identity;
+    engine.restart.restored = std::move(restored->state);
   }
   if (engine.identity == 0) engine.identity = draw_unique();
 }
@@ -227,10 +245,12 @@ void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::En
 
 void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
                        const std::function<gossip::SavedState()>& close_origin) noexcept {
+  bool is_saved = false;
   try {
     try {
       const std::uint64_t values = write_aside(store, close_origin(), now);
       if (!publish()) throw Outdated{};
+      is_saved = true;
       log(Severity::info, "saved ", values, " entries in a snapshot in ", Quoted{path_});
     } catch (const Outdated&) {
       log(Severity::warning, "no snapshot is left in ", Quoted{path_},
@@ -243,6 +263,8 @@ void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
     // Only the log line is lost.
   }
   if (has_aside_) ::unlinkat(directory_.get(), aside_name, 0);
+  if (!is_saved && !exists_in(directory_.get(), snapshot_name))
+    std::ignore = open_file(aside_name, O_WRONLY | O_CREAT | O_EXCL);
   unlock();
 }
 

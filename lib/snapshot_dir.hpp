@@ -4,10 +4,14 @@
 //
 // At any moment the directory holds either no snapshot, or a complete one that no write has followed. So a
 // kill never leaves a file that loads wrongly. Files that no cache wrote are never changed.
+//
+// "snapshot.tmp" marks unfinished work. Beside a snapshot, its size counts the loads that were interrupted. Alone, it
+// shows that a save did not complete. Older releases delete it.
 #pragma once
 
 #include <atomic>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,7 +34,7 @@ class SnapshotDir {
   SnapshotDir(const SnapshotDir&) = delete;
   SnapshotDir& operator=(const SnapshotDir&) = delete;
 
-  /// Deletes the snapshot durably, loads it into the new `store`, and tells `engine` of it.
+  /// Loads the snapshot into the new `store`, deletes it durably, and tells `engine` of it.
   void restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine);
   [[nodiscard]] bool is_open() const { return directory_ && !is_forgone_; }
   /// Lets another cache use the directory. `is_open` is false from then on.
@@ -56,9 +60,10 @@ class SnapshotDir {
   void unlock() const noexcept;
   void restrict_access() const;
   [[nodiscard]] bool is_foreign(const char* name) const;
-  void check_writable();
+  [[nodiscard]] off_t mark_load();
   [[nodiscard]] FileDescriptor open_file(const char* name, int flags) const;
-  [[nodiscard]] FileDescriptor take_snapshot();
+  [[nodiscard]] std::optional<gossip::snapshot::Restored> load(crdt::EngineStore& store, crdt::WallMs now,
+                                                               crdt::Ms max_age, off_t interrupted);
   [[nodiscard]] std::uint64_t write_aside(crdt::EngineStore& store, const gossip::SavedState& state,
                                           crdt::WallMs now);
   [[nodiscard]] bool publish();
