@@ -50,8 +50,8 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
 /// The snapshot is loaded, and so deleted, only after the port is bound. A start that fails then loses
 /// nothing.
 gossip::LoopOptions Cache::Impl::with_callbacks(gossip::LoopOptions options) {
-  options.before_start = [this](gossip::EngineOptions& engine) {
-    snapshot_dir.restore(store, clock.now(), engine);
+  options.before_start = [this](gossip::EngineOptions& engine, const SnapshotDir::Report& report) {
+    snapshot_dir.restore(store, clock.now(), engine, report);
   };
   options.on_progress = [this] { note_progress(); };
   options.on_answer = [this](const gossip::Output& output) { answer(output); };
@@ -64,14 +64,17 @@ void Cache::Impl::save_snapshot() {
   if (!snapshot_dir.is_open()) return;
   // The loads under way return their results without storing them, which would remove the snapshot.
   store.void_loads({.hash = crdt::clear_hash});
-  snapshot_dir.save(store, clock.now(), [this] {
-    std::optional<gossip::SavedState> state;
-    loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
-      if (!engine.clock_is_wrong()) state = engine.save(now);
-    });
-    if (!state) throw std::runtime_error{"this node's clock is wrong, so its stamps cannot be trusted"};
-    return *std::move(state);
-  });
+  snapshot_dir.save(
+      store, clock.now(),
+      [this] {
+        std::optional<gossip::SavedState> state;
+        loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
+          if (!engine.clock_is_wrong()) state = engine.save(now);
+        });
+        if (!state) throw std::runtime_error{"this node's clock is wrong, so its stamps cannot be trusted"};
+        return *std::move(state);
+      },
+      [this](gossip::Log line) { loop.log(std::move(line)); });
   log_snapshot_lines();
 }
 

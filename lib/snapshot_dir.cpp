@@ -13,6 +13,8 @@
 #include <tuple>
 
 #include "crdt/text.hpp"
+#include "gossip/core/progress.hpp"
+#include "gossip/transport/node_clock.hpp"
 #include "lib/config/setup.hpp"
 
 namespace geolru {
@@ -27,6 +29,8 @@ constexpr const char* aside_name = "snapshot.tmp";
 constexpr off_t writeback_bytes = 8 * 1024 * 1024;
 /// A snapshot that the process has twice failed to survive would probably keep it from ever starting.
 constexpr off_t interrupted_loads_max = 2;
+/// A server's readiness probe shows the last line of a load, so the first one comes early.
+constexpr crdt::Ms first_report_after{500};
 
 /// Thrown to stop writing a snapshot that a write to the cache has outdated.
 struct Outdated {};
@@ -192,7 +196,8 @@ off_t SnapshotDir::mark_load() {
 
 /// Returns nullopt, and leaves the store empty, if the snapshot cannot be used.
 std::optional<gossip::snapshot::Restored> SnapshotDir::load(crdt::EngineStore& store, crdt::WallMs now,
-                                                            crdt::Ms max_age, off_t interrupted) {
+                                                            crdt::Ms max_age, off_t interrupted,
+                                                            const Report& report) {
   using gossip::snapshot::Unusable;
   try {
     if (interrupted == interrupted_loads_max)
@@ -203,7 +208,12 @@ std::optional<gossip::snapshot::Restored> SnapshotDir::load(crdt::EngineStore& s
     struct stat status {};
     if (::fstat(file.get(), &status) != 0 || status.st_uid != ::geteuid())
       throw Unusable{"it belongs to another user"};
+    gossip::Progress progress{gossip::Words{"loading the snapshot"}, gossip::steady_now(),
+                              first_report_after};
+    double done = 0;
     return gossip::snapshot::read(store, cluster_, max_age, now, [&](char* to, std::size_t size) {
+      done += static_cast<double>(size) / static_cast<double>(status.st_size);
+      if (auto line = progress.report(gossip::steady_now(), done)) report(*std::move(line));
       return read_fully(file.get(), to, size);
     });
   } catch (const Unusable& unusable) {
@@ -216,12 +226,13 @@ std::optional<gossip::snapshot::Restored> SnapshotDir::load(crdt::EngineStore& s
   return std::nullopt;
 }
 
-void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine) {
+void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine,
+                          const Report& report) {
   if (!directory_) return;
   engine.saves_store = true;
   const off_t interrupted = mark_load();
   const bool has_snapshot = exists_in(directory_.get(), snapshot_name) && !is_foreign(snapshot_name);
-  auto restored = has_snapshot ? load(store, now, engine.restart.max_age, interrupted) : std::nullopt;
+  auto restored = has_snapshot ? load(store, now, engine.restart.max_age, interrupted, report) : std::nullopt;
   if (!is_foreign(snapshot_name) && !is_foreign(aside_name)) ::unlinkat(directory_.get(), aside_name, 0);
   try {
     // If the snapshot stayed, it would be loaded again after a crash, and bring back the values that this run erases.
@@ -244,11 +255,12 @@ void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::En
 // -- Closing -----------------------------------------------------------------------------------------
 
 void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
-                       const std::function<gossip::SavedState()>& close_origin) noexcept {
+                       const std::function<gossip::SavedState()>& close_origin,
+                       const Report& report) noexcept {
   bool is_saved = false;
   try {
     try {
-      const std::uint64_t values = write_aside(store, close_origin(), now);
+      const std::uint64_t values = write_aside(store, close_origin(), now, report);
       if (!publish()) throw Outdated{};
       is_saved = true;
       log(Severity::info, "saved ", values, " entries in a snapshot in ", Quoted{path_});
@@ -269,7 +281,7 @@ void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
 }
 
 std::uint64_t SnapshotDir::write_aside(crdt::EngineStore& store, const gossip::SavedState& state,
-                                       crdt::WallMs now) {
+                                       crdt::WallMs now, const Report& report) {
   // The start has deleted this cache's previous snapshot, so a file of that name is not its own.
   if (exists_in(directory_.get(), snapshot_name))
     throw_errno("another file called \"snapshot\" is in the way", EEXIST);
@@ -278,17 +290,21 @@ std::uint64_t SnapshotDir::write_aside(crdt::EngineStore& store, const gossip::S
   has_aside_ = true;
   const rlim_t size_max = file_size_limit();
   off_t size = 0, started = 0;
-  const std::uint64_t values =
-      gossip::snapshot::write(store, cluster_, state, now, [&](std::string_view bytes) {
-        if (is_invalid_.load(std::memory_order_relaxed)) throw Outdated{};
-        size += static_cast<off_t>(bytes.size());
-        if (static_cast<rlim_t>(size) > size_max) throw_errno("writing failed", EFBIG);
-        write_fully(file.get(), bytes);
-        if (size - started >= writeback_bytes) {
-          ::sync_file_range(file.get(), started, size - started, SYNC_FILE_RANGE_WRITE);
-          started = size;
-        }
-      });
+  gossip::Progress progress{gossip::Words{"saving the snapshot"}, gossip::steady_now()};
+  const auto on_progress = [&](double share) {
+    if (auto line = progress.report(gossip::steady_now(), share)) report(*std::move(line));
+  };
+  const auto sink = [&](std::string_view bytes) {
+    if (is_invalid_.load(std::memory_order_relaxed)) throw Outdated{};
+    size += static_cast<off_t>(bytes.size());
+    if (static_cast<rlim_t>(size) > size_max) throw_errno("writing failed", EFBIG);
+    write_fully(file.get(), bytes);
+    if (size - started >= writeback_bytes) {
+      ::sync_file_range(file.get(), started, size - started, SYNC_FILE_RANGE_WRITE);
+      started = size;
+    }
+  };
+  const std::uint64_t values = gossip::snapshot::write(store, cluster_, state, now, sink, on_progress);
   sync_file(file.get());
   return values;
 }

@@ -34,8 +34,12 @@ class SnapshotDir {
   SnapshotDir(const SnapshotDir&) = delete;
   SnapshotDir& operator=(const SnapshotDir&) = delete;
 
+  /// Takes the lines about the progress of a load or save, while it runs.
+  using Report = std::function<void(gossip::Log)>;
+
   /// Loads the snapshot into the new `store`, deletes it durably, and tells `engine` of it.
-  void restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine);
+  void restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine,
+               const Report& report);
   [[nodiscard]] bool is_open() const { return directory_ && !is_forgone_; }
   /// Lets another cache use the directory. `is_open` is false from then on.
   void forgo() noexcept {
@@ -45,7 +49,7 @@ class SnapshotDir {
   /// Writes the snapshot, or logs why that or `close_origin` failed. Then lets another cache use the
   /// directory.
   void save(crdt::EngineStore& store, crdt::WallMs now,
-            const std::function<gossip::SavedState()>& close_origin) noexcept;
+            const std::function<gossip::SavedState()>& close_origin, const Report& report) noexcept;
   /// Called after each write that follows the start of `save`. Deletes the snapshot durably, or keeps a
   /// running `save` from completing it.
   void invalidate() noexcept;
@@ -63,9 +67,10 @@ class SnapshotDir {
   [[nodiscard]] off_t mark_load();
   [[nodiscard]] FileDescriptor open_file(const char* name, int flags) const;
   [[nodiscard]] std::optional<gossip::snapshot::Restored> load(crdt::EngineStore& store, crdt::WallMs now,
-                                                               crdt::Ms max_age, off_t interrupted);
+                                                               crdt::Ms max_age, off_t interrupted,
+                                                               const Report& report);
   [[nodiscard]] std::uint64_t write_aside(crdt::EngineStore& store, const gossip::SavedState& state,
-                                          crdt::WallMs now);
+                                          crdt::WallMs now, const Report& report);
   [[nodiscard]] bool publish();
   void remove_snapshot() const;
   template <typename... Parts>

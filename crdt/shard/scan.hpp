@@ -65,6 +65,14 @@ struct Scan {
   Stamps missed;              ///< The GC horizons that rose before the scan finished their shard.
   /// Number of slots that the last call examined. A call stops at `limits::slots_per_turn_max`.
   std::size_t looks = 0;
+
+  /// Returns the part of the store that has been scanned, from 0 to 1.
+  [[nodiscard]] double share() const {
+    double shards = 0;
+    for (const Visit& visit : visits)
+      shards += visit.phase == Visit::Phase::done ? 1 : share_before(visit.next);
+    return visits.empty() ? 0 : shards / static_cast<double>(visits.size());
+  }
 };
 
 /// For each shard, a link's position in the change ring and the end of its current pass. Empty until

@@ -39,6 +39,10 @@ struct UseOrder {
   std::size_t turn = 0;            ///< The shard that is visited next. The shards take turns.
   std::size_t shards_done = 0;     ///< Number of shards in which the pass for `band` has ended.
 
+  /// Returns the part of the walk that is done, from 0 to 1. The shards advance alike.
+  [[nodiscard]] double share() const {
+    return visits.empty() ? 0 : (visits[0].passes_ended + share_before(visits[0].next)) / bands;
+  }
   /// Returns whether band `which` may hold keys "in use": keys used so recently that the region guarantees
   /// not to evict them (see docs/guarantees.md).
   [[nodiscard]] bool may_be_in_use(unsigned which) const {

@@ -13,6 +13,11 @@ namespace geolru::crdt {
 /// The order of a shard's keys, and where they lie: a bijection of their hashes.
 enum class Place : std::uint64_t {};
 
+/// Returns the share of all places that lie before this one.
+[[nodiscard]] inline double share_before(Place place) {
+  return static_cast<double>(static_cast<std::uint64_t>(place)) * 0x1p-64;
+}
+
 /// A key to look up. If `key` is known, it is compared itself, and the block that is found need not be
 /// hashed.
 struct LookupKey {

@@ -45,6 +45,13 @@ void CatchUpClient::on_records(Now now, const Link& link) {
   claim_source(now, link, stall_max(link));
 }
 
+void CatchUpClient::on_scanned(Now now, const Link& link, unsigned percent) {
+  if ((ever_caught_up_ && cluster_.lifecycle.is_copied()) || has_other_source(now, link)) return;
+  stats_.copy_percent = std::min(percent, 99U);
+  if (!copying_) copying_.emplace(Words{"copying the data of the cluster"}, requests_[link].began_at);
+  if (auto line = copying_->report(now.steady, percent / 100.0)) outbox_.add(*std::move(line));
+}
+
 void CatchUpClient::on_round(Now now) {
   is_due_ = true;
   region_source_.on_tick(now);

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "gossip/cluster/cluster_state.hpp"
+#include "gossip/core/progress.hpp"
 #include "gossip/replication/region_source.hpp"
 #include "gossip/replication/resync.hpp"
 #include "gossip/replication/sender.hpp"
@@ -56,6 +57,8 @@ class CatchUpClient : Component {
   void on_role_changed(Now now, Link& link);
   /// Called when the peer's records arrive. While they are a catch-up, other peers' large catch-ups wait.
   void on_records(Now now, const Link& link);
+  /// Called when the peer says how far its catch-up has come. Logs the progress of the first copy.
+  void on_scanned(Now now, const Link& link, unsigned percent);
   [[nodiscard]] std::optional<CatchUp> catch_up_of(const Link& link, std::uint32_t stream) const {
     const std::optional<CatchUp>& current = requests_[link].current;
     return current && current->stream == stream ? current : std::nullopt;
@@ -81,7 +84,10 @@ class CatchUpClient : Component {
   /// Called when this node begins a new incarnation. Abandons all catch-ups and the resync.
   void start_over();
   /// Called when this node has emptied its store, and so needs a full copy again.
-  void start_from_nothing() { ever_caught_up_ = is_restored_ = false; }
+  void start_from_nothing() {
+    ever_caught_up_ = is_restored_ = false;
+    copying_.reset();
+  }
 
   // -- The resync under way --------------------------------------------------------------------------
 
@@ -139,6 +145,7 @@ class CatchUpClient : Component {
   void keep_catch_up(Now now, Link& link);
   void begin_resync(Now now, Link& link, Hlc behind);
 
+  std::optional<Progress> copying_;
   Digests& digests_;
   Replica& replica_;
   const ClusterState& cluster_;

@@ -195,6 +195,10 @@ void HandoverSender::advance_walk(Now now) {
   if (!links_.any_established([&](const Link& link) { return may_lack_values(link); }))
     walk_->is_complete = true;
   if (walk_->is_complete) return;
+  if (!walk_->progress)
+    walk_->progress.emplace(
+        ownership_.is_draining() ? Words{"draining"} : Words{"handing keys to their new owners"}, now.steady);
+  if (auto line = walk_->progress->report(now.steady, walk_->order.share())) outbox_.add(*std::move(line));
   if (awaits_notice(now)) return timers_.schedule_by(Timer::handover, drain_began_at_ + drain_notice_wait);
   // The walk keeps pace with the slowest recipient, whose next answer resumes it.
   const auto is_full = [&](const Link& link) { return recipients_[link].queued.size() >= offer_values_max; };

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "gossip/cluster/ownership.hpp"
+#include "gossip/core/progress.hpp"
 #include "gossip/link/context.hpp"
 #include "gossip/replication/replica.hpp"
 
@@ -81,6 +82,7 @@ class HandoverSender : Component {
     /// members owns needs no offer. Empty if there are too many members for this test to save time.
     std::vector<crdt::Owners> affected = {};
     crdt::UseOrder order = {};
+    std::optional<Progress> progress = {};
     bool is_complete = false;
   };
 

@@ -250,6 +250,7 @@ void Receiver::on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat) {
   if (acknowledged > link.progress.watermarks().find(store_.self())) sender_.on_ack(link);
   link.progress.on_watermarks(heartbeat.acknowledged);
   link.progress.on_heartbeat(heartbeat, acknowledged);
+  if (heartbeat.scanned_percent != 0) catch_up_client_.on_scanned(now, link, heartbeat.scanned_percent);
   if (const auto sent_at = link.clock.on_heartbeat(now.steady, heartbeat)) {
     links_.share_round_trip(link);
     sender_.on_pong(now, link, *sent_at);

@@ -123,6 +123,8 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
   if (options_.serves_followers && link.is_near())
     barrier_.complete(link, heartbeats_[link].acknowledged, heartbeat);
   heartbeat.holds_all = (link.is_near() || heartbeat.resync) && replica_.completeness().holds_all();
+  if (link.streams.out() == Link::Out::scanning)
+    heartbeat.scanned_percent = static_cast<std::uint8_t>(100 * scans_[link].scan.share());
   if (link.speaks_spares()) {
     const std::uint64_t lacked = replica_.values_lacked();
     heartbeat.lacks_values =

@@ -132,7 +132,7 @@ void put_record(BlockWriter& out, const crdt::SavedSlot& slot) {
 }  // namespace
 
 std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const SavedState& state, WallMs now,
-                    const Sink& sink) {
+                    const Sink& sink, const std::function<void(double)>& on_progress) {
   const auto [classes, has_hash] = count_by_age(store, now);
   const std::uint32_t version = has_hash || !fits_version_1(state) ? 2 : 1;
   BlockWriter out{sink, version};
@@ -151,9 +151,13 @@ std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const Sa
     values += each.values;
   }
   out.end_block();
+  double written = 0;
   each_slot_to_save(store, now, [&](const crdt::SavedSlot& slot) {
     if (slot.block || is_replicated) put_record(out, slot);
-    if (out.is_full()) out.end_block();
+    written += slot.block ? 1 : 0;
+    if (!out.is_full()) return;
+    out.end_block();
+    if (on_progress) on_progress(written / std::max(static_cast<double>(values), 1.0));
   });
   out.finish();
   return values;

@@ -14,7 +14,6 @@ namespace geolru::gossip {
 struct Loop::State {
   State(LoopOptions options, crdt::Store& store, NodeClock& clock) {
     if (!store.options().replicated) {
-      if (options.before_start) options.before_start(options.engine);
       local.emplace(std::move(options), store, clock);
       return;
     }

@@ -25,8 +25,8 @@ struct LoopOptions {
   /// If the port of `listen` is in use, share it as shared_port.hpp describes, instead of throwing.
   bool share_port = false;
   /// Optional. Called by the Loop's constructor once the port is bound, and before the engine exists. May
-  /// fill the store and change the engine's options.
-  std::function<void(EngineOptions&)> before_start = nullptr;
+  /// fill the store and change the engine's options. Its second argument logs a line.
+  std::function<void(EngineOptions&, const std::function<void(Log)>&)> before_start = nullptr;
   /// The loop thread calls this without the engine's mutex, when Engine::acknowledgements() has changed.
   std::function<void()> on_progress = [] {};
   /// The loop thread passes the later results of requests to this function.

@@ -179,7 +179,8 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .skips_follower = from.getSkipsFollower(),
           .awaits_value = Hlc{from.getAwaitsValue()},
           .slow_follower = name(from.getSlowFollower()),
-          .holds_all = from.getHoldsAll()};
+          .holds_all = from.getHoldsAll(),
+          .scanned_percent = from.getScannedPercent()};
 }
 
 Receipt decode_one(schema::Receipt::Reader from) {

@@ -315,6 +315,7 @@ Frame encode_one(const Heartbeat& heartbeat) {
     to.setHeldMs(heartbeat.held_ms);
     to.setLacksValues(heartbeat.lacks_values);
     to.setHoldsAll(heartbeat.holds_all);
+    to.setScannedPercent(heartbeat.scanned_percent);
   });
 }
 

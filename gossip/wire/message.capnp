@@ -235,6 +235,7 @@ struct Heartbeat {
   awaitsValue @14 :UInt64;  # Since protocol 9. The receiver's oldest write whose large value has not arrived.
   slowFollower @15 :Text;   # Since protocol 10. The name of a follower that has just been slow to acknowledge.
   holdsAll @16 :Bool;       # Since protocol 10. The sender has room and every value, and needs no hand-over.
+  scannedPercent @17 :UInt8;  # Since protocol 10. How far the sender's catch-up has come.
 }
 
 struct Refused {

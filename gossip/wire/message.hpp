@@ -257,6 +257,7 @@ struct Heartbeat {
   std::string slow_follower = {};
   bool holds_all =
       false;  ///< The sender has caught up, has room, and holds the value of every write that it has had.
+  std::uint8_t scanned_percent = 0;  ///< How far the catch-up that the sender is sending has come.
 };
 
 /// Tells a peer that it sent a write stamped too far in the future. The rest of that stream is ignored.

@@ -46,6 +46,8 @@ constexpr GaugeInfo gauges[] = {
                                  "How long a cut may last before it costs values."),
     gauge<&Stats::kept_percent>("kept_percent", "geolru_kept_percent",
                                 "How full the half of the capacity for kept keys is."),
+    gauge<&Stats::copy_percent>("copy_percent", "geolru_copy_percent",
+                                "How far a starting member has copied the data; 100 once it is ready."),
 };
 
 constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {

@@ -109,8 +109,9 @@ Stats Cache::stats() const {
   impl().counts.add_to(stats);
   stats.fetch_wait_us = impl().waited_us;
   static_cast<TlsCounters&>(stats) = impl().loop.tls_stats();
-  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now) {
+  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
     static_cast<ReplicationCounters&>(stats) = engine.stats();
+    stats.copy_percent = engine.is_ready(now) ? 100 : engine.stats().copy_percent;
     stats.clock_offset = engine.clock_offset();
     stats.clock_is_wrong = engine.clock_is_wrong();
     stats.clocks_apart = engine.clocks_apart();

@@ -44,6 +44,18 @@ class InfoText {
   std::ostringstream text_;
 };
 
+/// Describes the first copy in Redis' fields. Its size is known only at the end, so the total is an estimate.
+void add_loading(InfoText& info, const Node& node, const Stats& stats) {
+  constexpr std::chrono::seconds second{1};
+  const auto percent = static_cast<std::int64_t>(stats.copy_percent);
+  const auto elapsed = std::chrono::steady_clock::now() - node.constructed_at;
+  info.field("loading_start_time", (unix_time() - elapsed) / second);
+  info.field("loading_total_bytes", percent == 0 ? stats.bytes : stats.bytes * 100 / stats.copy_percent);
+  info.field("loading_loaded_bytes", stats.bytes);
+  info.field("loading_loaded_perc", std::to_string(percent) + ".00");
+  info.field("loading_eta_seconds", percent == 0 ? 1 : elapsed * (100 - percent) / percent / second);
+}
+
 void add_process(InfoText& info, const Node& node, const Stats& stats) {
   if (info.section("Server")) {
     info.field("redis_version", redis_version);
@@ -72,6 +84,7 @@ void add_process(InfoText& info, const Node& node, const Stats& stats) {
   }
   if (info.section("Persistence")) {
     info.field("loading", node.metrics.loading.get());
+    if (node.is_loading()) add_loading(info, node, stats);
     info.field("aof_enabled", 0);
   }
 }

@@ -60,7 +60,8 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     uv_prepare_start(prepare_.get(),
                      [](uv_prepare_t* handle) { static_cast<Driver*>(handle->data)->turn(); });
     resolver_ = std::make_unique<Resolver>([waker = waker_] { waker->wake(); });
-    if (options.before_start) options.before_start(options.engine);
+    if (options.before_start)
+      options.before_start(options.engine, [this](Log line) { log_thread_.post(std::move(line)); });
     engine_ = Engine::make(std::move(options.engine), store, clock_.read());
     is_joining_ = engine_->is_joining(clock_.read());
     note_input();

@@ -12,10 +12,12 @@ namespace geolru::gossip::transport {
 LocalDriver::LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     : log_{std::move(options.log), LogThread::Lifetime::while_busy},
       clock_{clock},
-      engine_{Engine::make(options.engine, store, clock_.read())},
       upkeep_{store, /*takes_turns=*/false} {
   // A cache without peers needs no credentials. Load them anyway, so that a wrong path is still reported.
   if (!options.security.is_plain()) static_cast<void>(TlsContext{options.security, options.engine.cluster});
+  if (options.before_start)
+    options.before_start(options.engine, [this](Log line) { log_.post(std::move(line)); });
+  engine_ = Engine::make(options.engine, store, clock_.read());
   chore_.emplace([this](SteadyMs period_start) { return turn(period_start); });
 }
 

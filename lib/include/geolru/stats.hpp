@@ -126,6 +126,8 @@ struct Stats : Counters {
   std::chrono::milliseconds cut_tolerance{};
   /// How much of their half of the capacity the values of `Options::kept_keys` take. Above 100, they are evicted.
   std::size_t kept_percent = 0;
+  /// How much of the cluster's data a starting member has copied. It is 100 once the node is ready.
+  std::size_t copy_percent = 0;
 };
 
 }  // namespace geolru

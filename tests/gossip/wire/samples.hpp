@@ -486,6 +486,7 @@ class Text {
     line("close", m.stream, m.complete, m.resync, m.answer, n(m.wall), m.ping, m.pong, m.held_ms);
     line(m.lacks_values);
     if (m.holds_all) line("holds all");
+    if (m.scanned_percent != 0) line("scanned", int{m.scanned_percent});
     for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons, &m.acknowledged}) {
       for (const auto& [origin, stamp] : *stamps) line(n(origin), stamp.raw);
       line("end");
