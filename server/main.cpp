@@ -53,17 +53,22 @@ void serve_until_signal(Node& node, Sockets& sockets, Probes& probes, std::optio
 void run_server(Settings settings, std::optional<TlsContext> tls) {
   std::signal(SIGPIPE, SIG_IGN);
   set_log_level(settings.log_level);
-  settings.cache.log = [](LogLevel level, std::string_view text) { log(level, text); };
+  Probes probes;
+  settings.cache.log = [&probes](LogLevel level, std::string_view text) {
+    probes.note_log_line(text);
+    log(level, text);
+  };
   fit_clients_to_open_files(settings);
   if (!settings.sentinel_name.empty()) enable_sentinel_commands();
   Sockets sockets{settings};
-  // Loading deletes the snapshot, so a signal waits until the server can handle it and write a new one.
+  // A signal waits for the end of the load, so that it does not count against the snapshot as an interruption.
   block_only({SIGTERM, SIGINT, SIGHUP});
-  Node node{std::move(settings)};
-  Probes probes{node};
+  std::optional<Node> started;  // Outlives the threads that answer the probes.
   std::vector<HttpServer> http;
   http.reserve(sockets.http.size());
   for (Socket& socket : sockets.http) http.emplace_back(std::move(socket), probes);
+  Node& node = started.emplace(std::move(settings));
+  probes.note_started(node);
 
   serve_until_signal(node, sockets, probes, std::move(tls));
 

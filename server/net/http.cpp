@@ -78,37 +78,56 @@ void on_http_connection(void* sockets, MHD_Connection* connection, void**,
 
 }  // namespace
 
+void Probes::note_log_line(std::string_view text) {
+  if (!text.starts_with("loading the snapshot: ")) return;
+  const std::lock_guard lock{mutex_};
+  load_progress_ = std::string{text} + "\n";
+}
+
 Probes::Answer Probes::answer(std::string_view method, std::string_view path) const {
+  const Node* const node = node_;
   if (method != "GET" && method != "HEAD")
     return {MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are allowed\n"};
-  if (path == "/metrics") return {MHD_HTTP_OK, metrics(), prometheus_content_type};
-  if (path == "/readyz") return readiness();
+  if (path == "/metrics") return {MHD_HTTP_OK, metrics(node), prometheus_content_type};
+  if (path == "/readyz") return readiness(node);
   if (path != "/healthz") return {MHD_HTTP_NOT_FOUND, "the paths are /metrics, /healthz and /readyz\n"};
-  if (!is_stopping_ && Steady::now() - loop_seen_at_.load() > loop_silence_max)
+  if (node != nullptr && !is_stopping_ && Steady::now() - loop_seen_at_.load() > loop_silence_max)
     return {MHD_HTTP_SERVICE_UNAVAILABLE, "the event loop is stuck\n"};
   return {MHD_HTTP_OK, "ok\n"};
 }
 
-Probes::Answer Probes::readiness() const {
+Probes::Answer Probes::readiness(const Node* node) const {
   if (is_stopping_) return {MHD_HTTP_SERVICE_UNAVAILABLE, "stopping\n"};
-  const Health health = node_.cache.health();
+  if (node == nullptr) {
+    const std::lock_guard lock{mutex_};
+    return {MHD_HTTP_SERVICE_UNAVAILABLE, "starting\n" + load_progress_};
+  }
+  const Health health = node->cache.health();
   Answer answer =
       health.warm ? Answer{MHD_HTTP_OK, "ready\n"} : Answer{MHD_HTTP_SERVICE_UNAVAILABLE, "joining\n"};
   if (health.ready && !health.warm && has_problem(health, "refused")) answer.body = "refused\n";
   if (health.warm && has_problem(health, "stands_aside"))
     answer = {MHD_HTTP_SERVICE_UNAVAILABLE, "standing aside\n"};
   for (const Problem& problem : health.problems) answer.body += problem.code + ": " + problem.text + "\n";
+  if (!health.ready) {
+    answer.body +=
+        "copying the data of the cluster: " + std::to_string(node->cache.stats().copy_percent) + " % done\n";
+  } else if (answer.body.starts_with("joining")) {
+    answer.body += "the copy is complete; taking this member's share of the keys from its neighbours\n";
+  }
   return answer;
 }
 
-std::string Probes::metrics() const {
+std::string Probes::metrics(const Node* node) {
   std::ostringstream text;
-  text << prometheus_text(node_.cache);
+  if (node != nullptr) text << prometheus_text(node->cache);
   for (const MetricInfo& each : server_metrics) {
+    const std::uint64_t value =
+        node != nullptr ? (node->metrics.*each.member).get() : each.member == &Metrics::loading;
     const std::string name = "geolru_server_" + std::string{each.name};
     text << "# HELP " << name << ' ' << each.help << '\n'
          << "# TYPE " << name << (name.ends_with("_total") ? " counter\n" : " gauge\n")  //
-         << name << ' ' << (node_.metrics.*each.member).get() << '\n';
+         << name << ' ' << value << '\n';
   }
   return text.str();
 }

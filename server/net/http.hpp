@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,8 +25,13 @@ class Probes {
     const char* type = "text/plain; charset=utf-8";
   };
 
-  explicit Probes(const Node& node) : node_{node} {}
-
+  /// Until this call, the server is loading its snapshot. The node must outlive all calls of `answer`.
+  void note_started(const Node& node) {
+    note_loop_is_alive();
+    node_ = &node;
+  }
+  /// Called with each log line of the cache. Keeps the last one about the load, for /readyz.
+  void note_log_line(std::string_view text);
   /// The event loop calls this regularly. Without these calls, /healthz fails.
   void note_loop_is_alive() { loop_seen_at_ = Steady::now(); }
   /// From now on /readyz fails, while /healthz succeeds until the process ends.
@@ -36,10 +42,12 @@ class Probes {
  private:
   using Steady = std::chrono::steady_clock;
 
-  [[nodiscard]] std::string metrics() const;
-  [[nodiscard]] Answer readiness() const;
+  [[nodiscard]] static std::string metrics(const Node* node);
+  [[nodiscard]] Answer readiness(const Node* node) const;
 
-  const Node& node_;
+  std::atomic<const Node*> node_ = nullptr;
+  mutable std::mutex mutex_;
+  std::string load_progress_;  // Guarded by `mutex_`.
   std::atomic<Steady::time_point> loop_seen_at_ = Steady::now();
   std::atomic<bool> is_stopping_ = false;
 };

@@ -37,9 +37,17 @@ void require_uv(int result, const char* what) {
 }  // namespace
 
 Sockets::Sockets(Settings& settings) {
-  if (settings.port) plain = listen_on_tcp(settings.bind, *settings.port);
-  if (settings.tls_port) tls = listen_on_tcp(settings.bind, *settings.tls_port);
-  if (settings.http) http = listen_on_tcp({settings.http->host}, settings.http->port);
+  if (settings.port) plain = bind_tcp(settings.bind, *settings.port);
+  if (settings.tls_port) tls = bind_tcp(settings.bind, *settings.tls_port);
+  if (settings.http) http = bind_tcp({settings.http->host}, settings.http->port);
+  std::ranges::for_each(http, begin_listening);
+  // A Unix socket that does not listen looks abandoned to another server, so its path is only tried for now.
+  open_local(settings);
+  remove_local_path();
+  local.clear();
+}
+
+void Sockets::open_local(const Settings& settings) {
   if (settings.unix_socket.empty()) return;
   local.push_back(listen_on_unix(settings.unix_socket, settings.unix_socket_mode));
   local_path = settings.unix_socket;
@@ -87,6 +95,7 @@ Server::Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsCo
   }
   listen(sockets.plain, true, false);
   listen(sockets.tls, true, true);
+  sockets.open_local(node.settings);
   listen(sockets.local, false, false);
   node_.mailbox.set_bell([this] { uv_async_send(&bell_); });
 }
@@ -109,6 +118,7 @@ void Server::run() { uv_run(&loop_, UV_RUN_DEFAULT); }
 void Server::listen(std::vector<Socket>& sockets, bool is_tcp, bool uses_tls) {
   for (Socket& socket : sockets) {
     const std::string address = is_tcp ? local_address(socket.get()) : node_.settings.unix_socket;
+    begin_listening(socket);
     Listener& listener = listeners_.emplace_back();
     listener.uses_tls = uses_tls;
     Stream& stream = listener.socket;

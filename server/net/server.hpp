@@ -21,8 +21,8 @@
 
 namespace geolru::server {
 
-/// The listening sockets. They are opened before the cache starts, so that a taken port is reported before
-/// the node joins its cluster or consumes its snapshot.
+/// The server's sockets. They are bound before the cache starts, so that a taken port is reported before the node
+/// joins its cluster or consumes its snapshot. Clients are refused until the Server listens.
 struct Sockets {
   /// Replaces each port 0 in `settings` by the port that was picked. Throws std::system_error.
   explicit Sockets(Settings& settings);
@@ -30,6 +30,8 @@ struct Sockets {
   Sockets(const Sockets&) = delete;
   Sockets& operator=(const Sockets&) = delete;
 
+  /// Listens on the Unix socket, if there is one.
+  void open_local(const Settings& settings);
   /// Removes the file of the Unix socket. Later calls do nothing.
   void remove_local_path();
 

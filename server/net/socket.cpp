@@ -81,15 +81,14 @@ Socket open_stream(int family) {
   return Socket{socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
 }
 
-Socket listen_on(const Address& address) {
+Socket bind_to(const Address& address) {
   const std::string where = address_text(address);
   const bool is_v6 = address.any.sa_family == AF_INET6;
   const int on = 1;
   Socket socket = open_stream(address.any.sa_family);
   if (socket.get() < 0 || setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
       (is_v6 && setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) != 0) ||
-      bind(socket.get(), &address.any, is_v6 ? sizeof address.v6 : sizeof address.v4) != 0 ||
-      listen(socket.get(), SOMAXCONN) != 0)
+      bind(socket.get(), &address.any, is_v6 ? sizeof address.v6 : sizeof address.v4) != 0)
     refuse_listening(where);
   return socket;
 }
@@ -121,7 +120,7 @@ bool is_loopback(const std::string& host) {
   return IN6_IS_ADDR_LOOPBACK(&address.v6.sin6_addr);
 }
 
-std::vector<Socket> listen_on_tcp(const std::vector<std::string>& hosts, std::uint16_t& port) {
+std::vector<Socket> bind_tcp(const std::vector<std::string>& hosts, std::uint16_t& port) {
   std::vector<Socket> sockets;
   std::set<std::string> seen;
   for (const std::string& host : hosts) {
@@ -129,7 +128,7 @@ std::vector<Socket> listen_on_tcp(const std::vector<std::string>& hosts, std::ui
     for (const std::string& address : addresses) {
       if (!seen.insert(address).second) continue;
       try {
-        sockets.push_back(listen_on(parse_ip(address, port)));
+        sockets.push_back(bind_to(parse_ip(address, port)));
         port = port_of(address_by(getsockname, sockets.back().get()));
       } catch (const std::system_error& problem) {
         // A name also stands for an IPv6 address, which the machine may lack.
@@ -138,6 +137,10 @@ std::vector<Socket> listen_on_tcp(const std::vector<std::string>& hosts, std::ui
     }
   }
   return sockets;
+}
+
+void begin_listening(const Socket& socket) {
+  if (listen(socket.get(), SOMAXCONN) != 0) refuse_listening(local_address(socket.get()));
 }
 
 Socket listen_on_unix(const std::string& path, unsigned mode) {

@@ -29,9 +29,10 @@ void check_host(const std::string& host);
 void check_socket_path(const std::string& path);
 [[nodiscard]] bool is_loopback(const std::string& host);
 
-/// Listens on each address of `hosts`. If `port` is 0, it is replaced by a free one. Throws
-/// std::system_error.
-[[nodiscard]] std::vector<Socket> listen_on_tcp(const std::vector<std::string>& hosts, std::uint16_t& port);
+/// Binds each address of `hosts`. If `port` is 0, it is replaced by a free one. The sockets refuse connections
+/// until `begin_listening`. Both throw std::system_error.
+[[nodiscard]] std::vector<Socket> bind_tcp(const std::vector<std::string>& hosts, std::uint16_t& port);
+void begin_listening(const Socket& socket);
 
 /// Listens at `path`, and replaces a socket that a dead process left there. Throws std::system_error.
 [[nodiscard]] Socket listen_on_unix(const std::string& path, unsigned mode);
