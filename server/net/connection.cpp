@@ -17,6 +17,10 @@ constexpr std::size_t unsent_bytes_to_pause = std::size_t{4} << 20;
 constexpr std::size_t input_bytes_while_waiting = std::size_t{1} << 20;
 /// A client without the password may have this many bytes of requests and replies waiting.
 constexpr std::size_t unauthenticated_bytes_max = std::size_t{16} << 10;
+/// A client with more to serve lets the others go first, once the loop has not polled its sockets for this long.
+constexpr Ms turn_max{2};
+/// A read of this size is probably followed by another.
+constexpr std::size_t long_read_bytes = std::size_t{16} << 10;
 constexpr Ms stall_timeout{5'000};
 constexpr unsigned keep_alive_seconds = 300;
 
@@ -106,6 +110,21 @@ void Connection::wake_soon() {
 void Connection::on_lingered() {
   is_lingering_ = false;
   if (session_) session_->end_lingering();
+  wake();
+}
+
+/// Ends the client's turn, unless that would interrupt a transaction, or keep other clients from their keys.
+void Connection::yield_if_due() {
+  const auto now = std::chrono::floor<Ms>(std::chrono::nanoseconds{uv_hrtime()});
+  if (now - server_.node().now < turn_max || session_->is_unfinished() || session_->owns_keys() ||
+      !session_->client.is_authenticated)
+    return;
+  server_.resume_next_turn(id_);
+  is_yielding_ = true;
+}
+
+void Connection::on_next_turn() {
+  is_yielding_ = false;
   wake();
 }
 
@@ -203,7 +222,7 @@ void Connection::serve(std::string_view fresh) {
       !session_->has_ended())
     return drop("it has not sent the password, and does not read its replies");
   // One request and one reply may go beyond the limit, so that it does not limit the size of values.
-  const std::size_t counted_input = is_idle ? 0 : input_.size();
+  const std::size_t counted_input = is_idle || is_yielding_ ? 0 : input_.size();
   const std::size_t counted_output = std::min(unsent_bytes(), node.settings.max_buffer_bytes / 2);
   if (counted_input + session_->held_bytes() + counted_output > node.settings.max_buffer_bytes) {
     node.metrics.clients_over_limit.add();
@@ -219,11 +238,12 @@ void Connection::serve(std::string_view fresh) {
   }
   if (session_->has_ended() || (is_idle && !takes_requests_)) return end_session();
   const std::size_t input_max = std::min(input_bytes_while_waiting, node.settings.max_buffer_bytes / 4);
-  set_reading(!is_postponed_ && (!session_->is_waiting() || input_.size() < input_max));
+  set_reading(!is_postponed_ && !is_yielding_ && (!session_->is_waiting() || input_.size() < input_max));
 }
 
 /// Returns true if all complete requests have been answered.
 bool Connection::serve_requests(std::string_view fresh) {
+  const bool expects_input = fresh.size() >= long_read_bytes;
   if (!input_.empty()) input_.append(std::exchange(fresh, {}));
   const std::size_t unsent_max =
       server_.is_short_of_buffers() || !session_->client.is_authenticated
@@ -232,7 +252,8 @@ bool Connection::serve_requests(std::string_view fresh) {
   Buffer& replies = server_.replies();
   bool has_more = true;
   is_postponed_ = server_.postpones(id_);
-  while (has_more && ((!is_postponed_ && unsent_bytes() < unsent_max) || session_->owns_keys()) &&
+  while (has_more && !is_yielding_ &&
+         ((!is_postponed_ && unsent_bytes() < unsent_max) || session_->owns_keys()) &&
          uv_is_closing(&socket_.handle) == 0) {
     replies.truncate(0);
     if (input_.empty()) {
@@ -242,6 +263,7 @@ bool Connection::serve_requests(std::string_view fresh) {
     }
     has_more = session_->has_more();
     send(replies.view());
+    if (has_more || expects_input) yield_if_due();
   }
   input_.append(fresh);
   return !has_more && !session_->is_waiting();

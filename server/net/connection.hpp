@@ -48,6 +48,7 @@ class Connection final : private Transport {
 
   /// Called a few milliseconds after the session has asked for it.
   void on_lingered();
+  void on_next_turn();
 
   /// Called when the first input after an outage has been held back for long enough.
   void on_doubt_ended();
@@ -88,6 +89,7 @@ class Connection final : private Transport {
 
   void serve(std::string_view fresh);
   [[nodiscard]] bool serve_requests(std::string_view fresh);
+  void yield_if_due();
   void send(std::string_view bytes);
   void flush();
   [[nodiscard]] std::size_t try_write(std::string_view bytes);
@@ -128,6 +130,8 @@ class Connection final : private Transport {
   bool is_closed_ = false;
   bool runs_input_ = false;  // The client has gone, and `input_` is still to be served.
   bool is_postponed_ = false;
+  bool is_yielding_ =
+      false;  // The client has had its turn, and is neither read nor served until the next one.
   bool is_doubted_ = false;     // `input_` waits, because the client may have given it up during an outage.
   std::uint64_t outages_ = 0;   // Failover::outages() when the client was last known to be there.
   std::optional<Ms> deadline_;  // Of the TLS handshake, or of the next progress while the connection ends.

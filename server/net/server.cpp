@@ -184,6 +184,12 @@ bool Server::postpones(ClientId id) {
   return true;
 }
 
+void Server::resume_next_turn(ClientId id) {
+  node_.mailbox.post([this, id] {
+    if (const auto found = connections_.find(id); found != connections_.end()) found->second.on_next_turn();
+  });
+}
+
 void Server::wake_soon(ClientId id) {
   const auto on_time = [](uv_timer_t* timer) {
     Server& self = server_of(timer);

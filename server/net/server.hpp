@@ -66,6 +66,8 @@ class Server {
   [[nodiscard]] Buffer& replies() { return replies_; }
 
   void wake(ClientId id) { woken_.push_back(id); }
+  /// Calls `Connection::on_next_turn` after the loop has polled its sockets.
+  void resume_next_turn(ClientId id);
   /// Calls `Connection::on_lingered` within a few milliseconds.
   void wake_soon(ClientId id);
   /// Calls `Connection::on_doubt_ended` once a client that has given up would have hung up.

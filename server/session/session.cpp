@@ -12,7 +12,7 @@ namespace {
 
 /// `serve` returns once it has written this many bytes or has taken this long, so that they can be sent.
 constexpr std::size_t output_bytes_per_call = std::size_t{64} << 10;
-constexpr Ms time_per_call{4};
+constexpr Ms time_per_call{1};
 constexpr std::size_t jobs_max = 1024;
 constexpr std::size_t arguments_max = std::size_t{1} << 20;
 constexpr RequestLimits unauthenticated_limits{.bytes = std::size_t{16} << 10, .arguments = 10};
