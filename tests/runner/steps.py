@@ -10,7 +10,7 @@ from collections.abc import Callable
 from builds import Folder
 from scheduler import Job, Load, as_one_test, as_preparation, by_last_line
 
-SERVER = ("server/geolru-server", "tests/service/librouting.so")
+SERVER = ("server/geolru-server", "tests/service/librouting.so", "tests/service/libturns.so")
 # The sources of the simulator and of the code that it runs.
 SIMULATED = ("crdt/**", "gossip/**", "lib/**", "demo/sim/**", "demo/sim_main.cpp")
 NOT_SIMULATED = ("gossip/transport/driver/", "gossip/transport/net/", "gossip/transport/tls/", "lib/c/",
