@@ -138,6 +138,7 @@ gossip_tests = files(
   'gossip/distant_holder_test.cpp',
   'gossip/engine_test.cpp',
   'gossip/fetch_test.cpp',
+  'gossip/first_copy_test.cpp',
   'gossip/floors_test.cpp',
   'gossip/handover_test.cpp',
   'gossip/handshake_test.cpp',

@@ -29,6 +29,7 @@ from server import find_peer, running  # noqa: E402
 SESSION_BYTES, ROW_BYTES, KEY_BYTES = 220, 1000, 16
 CAPACITY_PER_SESSION = (4 << 30) / 5_000_000
 LONG = 900
+TURNS = TOP / "build/tests/service/libturns.so"
 
 
 def value_of(number, size):
@@ -68,7 +69,7 @@ class Cluster:
                  "secret-file": folder / "secret", "password-file": folder / "password",
                  "snapshot-dir": "" if name.startswith("eu-c") else folder / name,
                  "capacity-bytes": self.capacity}
-        variables = {"LD_PRELOAD": str(self.world.build / "tests/service/libturns.so"), "GEOLRU_CLUSTER": "",
+        variables = {"LD_PRELOAD": str(TURNS), "GEOLRU_CLUSTER": "",
                      "TURNS_FILE": str(self.turns)}
         server = self.world.start(*(f"--{flag}={value}" for flag, value in flags.items()), environment=variables)
         eventually(lambda: server.http("/readyz")[0] == 200, f"{name} to be warm", LONG, every=0.1)
@@ -272,6 +273,8 @@ def main():
     parser.add_argument("--logs", type=pathlib.Path, help="an empty folder that keeps the files of a single run")
     parser.add_argument("--seed", type=int, default=1)
     given = parser.parse_args()
+    if not TURNS.exists():
+        sys.exit(f"{TURNS} is missing; run tools/build build tests/service/libturns.so")
     print("seed", given.seed)
     problems = []
     for mode in [given.only] if given.only else ["room", "full"]:

@@ -39,6 +39,22 @@ TEST_CASE("resync: entries stay confirmed when their table grows", "[store]") {
   REQUIRE(store.stats().live == few + 500);
 }
 
+TEST_CASE("resync: confirmations and overwrites count while their table is being rebuilt", "[store]") {
+  constexpr int count = 20'000;
+  StoreOptions options = one_shard();
+  options.capacity_bytes = std::size_t{64} << 20;
+  Store store{options, self};
+  const ApplyRules rules{.confirms = store.begin_confirming()};
+  const auto write = [](int i, int time) { return put_of(std::to_string(i), "v", hlc(time), east); };
+  for (int i = 0; i < count; ++i) {
+    deliver(store, write(i, 1), at(10), rules);
+    if (i % 2 == 0) deliver(store, write(i / 2, 2), at(10));
+  }
+  drop_unconfirmed(store, rules.confirms);
+  for (int i = 0; i < count; ++i)
+    REQUIRE(store.ttl(std::to_string(i), at(10)).has_value() == (i >= count / 2));
+}
+
 TEST_CASE("resync: an entry is not confirmed by the one that had its cell before", "[store]") {
   Store store{one_shard(), self};
   const Confirming part = confirm_few(store);

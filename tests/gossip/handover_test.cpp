@@ -411,6 +411,64 @@ TEST_CASE("handover: a node that restarts with its identity gets its old share b
   }
 }
 
+/// Returns the numbers of offers that a node has sent, and of the versions in them.
+std::pair<std::size_t, std::size_t> offers_of(const Wires& wires, const Wires::Node& node) {
+  std::size_t offers = 0, versions = 0;
+  for (const Wires::Arrival& arrival : wires.arrivals) {
+    if (arrival.from != node.index) continue;
+    const Received received = decoded(arrival.frame);
+    const auto* message = std::get_if<ReceivedHandover>(&received);
+    if (message == nullptr || message->kind != HandoverKind::offer || message->records.empty()) continue;
+    ++offers;
+    versions += message->records.size();
+  }
+  return {offers, versions};
+}
+
+TEST_CASE("neighbours that have room and every value are offered nothing") {
+  FullRegion region{3, 1'000, 2};
+  region.write(500);
+  region.wires.set(*region.nodes[0], "large", std::string(600'000, 'x'));
+  region.wires.run(2s);
+  region.wires.arrivals.clear();
+  REQUIRE(region.drains(*region.nodes[0]));
+  CHECK(offers_of(region.wires, *region.nodes[0]).second == 0);
+}
+
+TEST_CASE("a neighbour with room is handed a value of which it has only a stub") {
+  FullRegion region{2, 1'000, 2};
+  region.write(100);
+  const crdt::Stamp stamp{Hlc::at(region.wires.wall(*region.nodes[0])), Origin{77}};
+  const crdt::Meta meta{region.nodes[0]->store->hash("lacked"), stamp, stamp.hlc, 600'000, false};
+  for (Wires::Node* node : region.nodes) {
+    Wires::Stranger& writer = neighbour_of(region.wires, *node, hello_of(region.wires, *node));
+    crdt::Store source{roomy().store, Origin{77}};
+    source.set("lacked", "value", hour, region.wires.wall(*node));
+    const crdt::BlockRef value =
+        node == region.nodes[0] ? source.get("lacked", region.wires.wall(*node)) : crdt::BlockRef{};
+    region.wires.say(writer, Records{.early = true, .records = {{meta, value}}});
+  }
+  region.wires.run(15s);
+  REQUIRE_FALSE(FullRegion::holds(*region.nodes[1], "lacked"));
+  REQUIRE(region.drains(*region.nodes[0]));
+  CHECK(FullRegion::holds(*region.nodes[1], "lacked"));
+}
+
+TEST_CASE("an offer is bounded by the bytes that are wanted, and not by those that it lists") {
+  constexpr std::size_t values = 950;
+  FullRegion region{2, 1'000, 2};  // Too full for a neighbour to say that it holds every value.
+  for (std::size_t i = 0; i < values; ++i) {
+    region.wires.set(*region.nodes[0], FullRegion::key(i), std::string(20'000, 'x'));
+    region.wires.run(2ms);
+  }
+  region.wires.run(2s);
+  region.wires.arrivals.clear();
+  REQUIRE(region.drains(*region.nodes[0]));
+  const auto [offers, versions] = offers_of(region.wires, *region.nodes[0]);
+  CHECK(versions >= values);
+  CHECK(offers < 20);
+}
+
 TEST_CASE("kept values that an overflow evicted return to every member once they fit") {
   constexpr std::size_t room = 1'000, written = 750, surviving = 300;
   FullRegion region{3, room, 2, /*has_snapshots=*/false, /*has_kept_keys=*/true};

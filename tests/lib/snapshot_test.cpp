@@ -271,7 +271,8 @@ TEST_CASE("snapshot_dir: a directory that cannot be written is reported at the s
   CHECK(disk.logs("cannot be written"));
 }
 
-TEST_CASE("snapshot_dir: a disk without room is logged, and leaves no file", "[lib]") {
+TEST_CASE("snapshot_dir: a disk without room is logged, also by the next start, and leaves no data",
+          "[lib]") {
   Disk disk;
   rlimit before{};
   REQUIRE(::getrlimit(RLIMIT_FSIZE, &before) == 0);
@@ -286,6 +287,10 @@ TEST_CASE("snapshot_dir: a disk without room is logged, and leaves no file", "[l
     return disk.has_logged("cannot save the snapshot");
   });
   CHECK(is_logged);
+  CHECK_FALSE(fs::exists(disk.file()));
+  CHECK(fs::is_empty(disk.dir() / "snapshot.tmp"));
+  const Cache next{disk.options()};
+  CHECK(disk.logs("the last save failed or was interrupted"));
   CHECK(fs::is_empty(disk.dir()));
 }
 

@@ -282,3 +282,10 @@ def bench(plan):
 def bench_full(plan):
     """each benchmark, at full size"""
     plan.campaign("benchmarks", "tests/bench/run")
+
+
+@step("nightly")
+def production_size(plan):
+    """kills, drains, adds and restarts members of the manual's size"""
+    built = plan.folder("build-server").build("server/geolru-server") + plan.folder("build").build(*SERVER)
+    plan.campaign("production size", "tests/bench/production_size.py build-server", built)

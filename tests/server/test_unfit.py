@@ -1,5 +1,6 @@
 """What clients and probes see of a server that is copying, refused, withholding or cut off."""
 import contextlib
+import re
 import time
 
 import pytest
@@ -32,6 +33,9 @@ def test_a_long_copy_answers_loading_and_takes_invalidations(world):
         assert replies[2].startswith("LOADING") and replies[3].startswith("EXECABORT")
         assert client("DEL", "session:out") in (0, 1)
         assert (server.http("/readyz")[0], names_itself(server), client.info("loading")) == (503, False, "1")
+        eventually(lambda: float(client.info("loading_loaded_perc")) > 0, "progress")
+        assert int(client.info("loading_eta_seconds")) > 0
+        assert re.search(r"copying the data of the cluster: [1-9]\d? % done", server.http("/readyz")[1])
         relay.bytes_per_s = None
         eventually(lambda: server.http("/readyz")[0] == 200 and names_itself(server), "the copy")
         assert client.pipeline([["INCR", "count"], ["GET", "session:in"]]) == [8, b"Ada"]

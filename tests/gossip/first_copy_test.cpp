@@ -1,0 +1,84 @@
+// tests/gossip/first_copy_test.cpp – where a new member takes its first copy from, and what it says meanwhile.
+#include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// Two regions with a data set that takes some seconds to copy.
+struct Joining {
+  static constexpr int values = 200;
+
+  explicit Joining(std::size_t writers_afar) {
+    for (std::size_t i = 0; i < writers_afar; ++i) afar.push_back(&add("us"));
+    wires.run(2s);
+    for (int i = 0; i < values; ++i) wires.set(neighbour, std::to_string(i), std::string(50'000, 'x'));
+    wires.run(3s);
+    wires.latency = 50ms;
+  }
+  Wires::Node& add(const char* region) {
+    return wires.add(joining({&neighbour}, in_region(region, roomy())));
+  }
+  [[nodiscard]] std::size_t values_sent(const Wires::Node& from, const Wires::Node& to) const {
+    std::size_t count = 0;
+    for (const Wires::Arrival& arrival : wires.arrivals) {
+      if (arrival.from != from.index || arrival.to != to.index) continue;
+      const Received message = decoded(arrival.frame);
+      if (const auto* records = std::get_if<ReceivedRecords>(&message))
+        count +=
+            static_cast<std::size_t>(std::ranges::count_if(records->records, &crdt::Incoming::has_value));
+    }
+    return count;
+  }
+
+  Wires wires;
+  Wires::Node& neighbour = wires.add(in_region("eu", roomy()));
+  std::vector<Wires::Node*> afar;
+};
+
+TEST_CASE("first copy: another region is asked only if the neighbour is as silent as a dead one",
+          "[stream]") {
+  const Ms pause = GENERATE(1'500ms, 8'000ms);
+  Joining test{4};
+  Wires::Node& joiner = test.add("eu");
+  REQUIRE(test.wires.run_until([&] { return joiner.store->stats().live > 5; }, 5s));
+  test.wires.stall(test.neighbour, joiner);
+  test.wires.run(pause);
+  test.wires.stall(test.neighbour, joiner, false);
+  test.wires.run(20s);
+  CHECK(joiner.store->stats().live == Joining::values);
+  std::size_t from_afar = 0;
+  for (const Wires::Node* writer : test.afar) from_afar += test.values_sent(*writer, joiner);
+  CHECK((from_afar != 0) == (pause > 3s));
+  if (pause < 3s) CHECK(test.values_sent(joiner, test.neighbour) == 0);
+}
+
+TEST_CASE("first copy: the writers of another region do not wait for a member that copies", "[stream]") {
+  Joining test{6};
+  Wires::Node& second = test.add("eu");
+  test.wires.run(20s);
+  test.wires.latency = 200ms;
+  Wires::Node& joiner = test.add("eu");
+  REQUIRE(test.wires.run_until([&] { return joiner.store->stats().live > 5; }, 5s));
+  test.wires.run(1s);
+  // A writer whose relay dies chooses the next member in its ranking.
+  for (const Wires::Node* writer : test.afar) test.wires.cut(*writer, second);
+  test.wires.run(1'500ms);
+  for (Wires::Node* writer : test.afar) test.wires.set(*writer, writer->host, "new");
+  test.wires.run(1s);
+  REQUIRE(joiner.store->stats().live < Joining::values);
+  for (const Wires::Node* writer : test.afar) CHECK(test.wires.get(test.neighbour, writer->host) == "new");
+}
+
+TEST_CASE("first copy: its progress is logged and counted", "[stream]") {
+  Joining test{0};
+  test.wires.latency = 400ms;
+  Wires::Node& joiner = test.add("eu");
+  REQUIRE(test.wires.run_until([&] { return joiner.logged("copying the data of the cluster: "); }, 20s));
+  CHECK(joiner.logged(std::to_string(joiner.stats().copy_percent) + " % done, about "));
+  const auto held_percent = static_cast<double>(100 * joiner.store->stats().live / Joining::values);
+  CHECK(static_cast<double>(joiner.stats().copy_percent) == Approx(held_percent).margin(25));
+}
+
+}  // namespace
+}  // namespace geolru::gossip
