@@ -70,6 +70,7 @@ crdt_tests = files(
   'crdt/register_test.cpp',
   'crdt/store_admission_test.cpp',
   'crdt/store_bounds_test.cpp',
+  'crdt/read_copies_test.cpp',
   'crdt/store_confirm_test.cpp',
   'crdt/store_copies_test.cpp',
   'crdt/store_drain_test.cpp',

@@ -100,9 +100,11 @@ class Copies {
   /// Called by each sweep. Corrects about `looks` entries, if a review is due.
   void review(WallMs now, std::size_t looks);
   /// Called for each entry that is added to the index or evicted. `kept` is the number of kept entries.
-  void note_turnover(std::size_t kept) {
-    if (shares_keys() && read_.note_turnover(index_.size() - kept)) budget_.set_reads_due();
-    if (shares_keys() && kept != 0 && read_kept_.note_turnover(index_.size())) budget_.set_reads_due();
+  void note_turnover(std::size_t kept, const Block* added = nullptr) {
+    if (!shares_keys()) return;
+    const std::size_t weight = kept != 0 && added != nullptr ? budget_.weight_of(*added) : 0;
+    if (read_.note_turnover(index_.size() - kept, kept, weight)) budget_.set_reads_due();
+    if (kept != 0 && read_kept_.note_turnover(index_.size(), 0, 0)) budget_.set_reads_due();
   }
   /// The other entries are replaced faster than the whole shard, so the kept ones have passes of their own.
   [[nodiscard]] ReadCopies& read(bool is_kept) { return is_kept ? read_kept_ : read_; }

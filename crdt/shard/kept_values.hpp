@@ -80,18 +80,17 @@ class KeptValues {
     std::uint8_t& bits = skipped_[number / group_cells];
     bits = static_cast<std::uint8_t>(is_skipped ? bits | bit : bits & ~bit);
   }
-  /// Calls `visit(cell)` for the entries of a group that are not known to be kept.
+  /// Calls `visit(cell)` for the entries of a group that are not known to be kept. `visit` may `note` that.
   template <typename Visit>
   void visit_others(std::size_t group, Visit visit) {
     const unsigned wanted = unknown_in(group);
     if (wanted == 0) return;
-    unsigned taken = 0;
+    if (!skipped_.empty()) skipped_[group] = 0xff;
     index_.visit_group(group, [&](const Index::Cell& cell) {
-      const unsigned bit = wanted & 1U << index_.number_of(cell) % group_cells;
-      taken |= bit;
-      if (bit != 0) visit(cell);
+      if ((wanted & 1U << index_.number_of(cell) % group_cells) == 0) return;
+      note(cell, false);
+      visit(cell);
     });
-    if (!skipped_.empty()) skipped_[group] = static_cast<std::uint8_t>(~taken);
   }
   /// Like `ExpiryHand::gather`, for about `wanted` of those entries.
   ExpiryHand::Gathered gather_others(std::size_t wanted, Index::Cell* cells) {

@@ -12,8 +12,9 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
   const std::size_t kept = evictor.kept().entries();
   const bool skips_kept = !covers_kept_ && kept != 0;
   if (!next_) {
-    if ((covers_kept_ && kept == 0) || (looks && !is_due(index.size() - (skips_kept ? kept : 0)))) return 0;
-    turnover_ = 0;
+    const std::size_t skipped = skips_kept ? kept : 0;
+    if ((covers_kept_ && kept == 0) || (looks && !is_due(index.size() - skipped, skipped))) return 0;
+    turnover_ = added_ = 0;
     since_ = std::exchange(began_, evictor.count_tick());
     next_ = Place{};
   }
@@ -27,6 +28,7 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
   const PlaceRange range{*next_, index.begin_of(end)};
   const auto visit = [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
+    if (skips_kept && block.is_kept()) evictor.kept().note(cell, true);
     if (block.is_kept() != covers_kept_) return;
     const Use use = block.use();
     // S3-FIFO does not record when an entry was read, so every read is treated as recent.

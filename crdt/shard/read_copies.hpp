@@ -25,9 +25,11 @@ class ReadCopies {
 
   /// Called when an entry is added to or evicted from a shard of `size` entries. Returns true if a pass is
   /// due. Replacing an entry takes two calls, so a full shard makes eight passes while replacing every entry.
-  [[nodiscard]] bool note_turnover(std::size_t size) {
+  /// `size` omits the `skipped` kept entries, and `added` is the weight of a new entry.
+  [[nodiscard]] bool note_turnover(std::size_t size, std::size_t skipped, std::size_t added) {
     ++turnover_;
-    return is_due(size);
+    added_ += added;
+    return is_due(size, skipped);
   }
   /// Scans about `looks` more index entries, and appends to `out` the keys of copies read since the previous
   /// pass. Returns the number of entries examined, or 0 if no pass is due. If `looks` is nullopt, scans the
@@ -38,10 +40,16 @@ class ReadCopies {
   [[nodiscard]] std::uint32_t last_reported_tick() const { return (began_ - 2) & ticks::mask; }
 
  private:
-  [[nodiscard]] bool is_due(std::size_t size) const { return turnover_ > size / 4; }
+  /// Even a skipped entry costs a pass some time, which the bytes that were added must pay for. The others have at
+  /// least as much room as the kept entries, so that delays no pass while they are being evicted.
+  static constexpr std::size_t added_per_skipped = 4;
+
+  [[nodiscard]] bool is_due(std::size_t size, std::size_t skipped) const {
+    return turnover_ > size / 4 && added_ >= skipped * added_per_skipped;
+  }
 
   const bool covers_kept_;
-  std::size_t turnover_ = 0;
+  std::size_t turnover_ = 0, added_ = 0;
   std::optional<Place> next_;  // Where the running pass continues.
   // The ticks at which the previous pass (`since_`) and the latest pass (`began_`) began.
   std::uint32_t since_ = 0, began_ = 0;

@@ -281,7 +281,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
     if (known.may_have_stub && ledger_.supersede(write.place)) erase_superseded_now();
     unsent().discard(write.place);
     cell = index_.insert(write.place, put);
-    evictor_.copies().note_turnover(evictor_.kept().entries());
+    evictor_.copies().note_turnover(evictor_.kept().entries(), put);
   }
   if (options_.lists != nullptr) [[unlikely]]
     match_lists(cell);
