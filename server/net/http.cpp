@@ -103,8 +103,9 @@ Probes::Answer Probes::readiness(const Node* node) const {
     return {MHD_HTTP_SERVICE_UNAVAILABLE, "starting\n" + load_progress_};
   }
   const Health health = node->cache.health();
-  Answer answer =
-      health.warm ? Answer{MHD_HTTP_OK, "ready\n"} : Answer{MHD_HTTP_SERVICE_UNAVAILABLE, "joining\n"};
+  // The event loop notices the end of the joining a moment later, and answers LOADING until then.
+  const bool serves = health.warm && (health.joining || !node->is_loading());
+  Answer answer = serves ? Answer{MHD_HTTP_OK, "ready\n"} : Answer{MHD_HTTP_SERVICE_UNAVAILABLE, "joining\n"};
   if (health.ready && !health.warm && has_problem(health, "refused")) answer.body = "refused\n";
   if (health.warm && has_problem(health, "stands_aside"))
     answer = {MHD_HTTP_SERVICE_UNAVAILABLE, "standing aside\n"};

@@ -37,8 +37,9 @@ def test_a_long_copy_answers_loading_and_takes_invalidations(world):
         assert int(client.info("loading_eta_seconds")) > 0
         assert re.search(r"copying the data of the cluster: [1-9]\d? % done", server.http("/readyz")[1])
         relay.bytes_per_s = None
-        eventually(lambda: server.http("/readyz")[0] == 200 and names_itself(server), "the copy")
+        eventually(lambda: server.http("/readyz")[0] == 200, "the copy")
         assert client.pipeline([["INCR", "count"], ["GET", "session:in"]]) == [8, b"Ada"]
+        eventually(lambda: names_itself(server), "Sentinel's answer")
         eventually(lambda: filler("GET", "session:out") is None, "the logout")
 
 
