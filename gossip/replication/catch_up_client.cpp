@@ -161,7 +161,12 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
 
 void CatchUpClient::forget(Now now, Link& link) {
   if (resync_.runs_with(link)) resync_.suspend(now);
-  claim_source(now, link, Ms{0});
+  // If both sides have dialled, the catch-up may go on over the other link.
+  const bool goes_on = links_.any_established([&](const Link& other) {
+    return &other != &link && other.peer().origin == link.peer().origin &&
+           other.streams.in() == Link::In::requested;
+  });
+  if (!goes_on) claim_source(now, link, Ms{0});
   keep_catch_up(now, link);
 }
 
@@ -184,6 +189,8 @@ void CatchUpClient::on_role_changed(Now now, Link& link) {
 bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
   if (requests_[link].deferred_at && now.steady - *requests_[link].deferred_at < timing::defer_max)
     return true;
+  // The peers of a new node offer their streams within a round, and a push would be a second first copy.
+  if (!ever_caught_up_ && now.steady - link.session.opened_at() < timing::catch_up_stall) return true;
   const auto is_for_region = [&](const Link& other) {
     return requests_[other].is_for_region && is_receiving(other);
   };
@@ -346,6 +353,7 @@ bool CatchUpClient::prefers_neighbour(Now now, const Link& link) const {
   if (link.is_near()) return false;
   if (copies_from_neighbour(now)) return true;
   if (ever_caught_up_ || now.steady - link.session.opened_at() >= timing::catch_up_stall) return false;
+  if (cluster_.dialer.has_untried_seed()) return true;
   return std::ranges::any_of(cluster_.peers.running_members(), [&](const Member* member) {
     return cluster_.peers.lacks_link(*member) && !cluster_.dialer.has_failed(member->address);
   });

@@ -40,7 +40,7 @@ TEST_CASE("resync: entries stay confirmed when their table grows", "[store]") {
 }
 
 TEST_CASE("resync: confirmations and overwrites count while their table is being rebuilt", "[store]") {
-  constexpr int count = 20'000;
+  constexpr int count = 60'000;
   StoreOptions options = one_shard();
   options.capacity_bytes = std::size_t{64} << 20;
   Store store{options, self};

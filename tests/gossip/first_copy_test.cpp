@@ -7,7 +7,7 @@ namespace {
 
 /// Two regions with a data set that takes some seconds to copy.
 struct Joining {
-  static constexpr int values = 200;
+  static constexpr int values = 400;
 
   explicit Joining(std::size_t writers_afar) {
     for (std::size_t i = 0; i < writers_afar; ++i) afar.push_back(&add("us"));
@@ -18,6 +18,15 @@ struct Joining {
   }
   Wires::Node& add(const char* region) {
     return wires.add(joining({&neighbour}, in_region(region, roomy())));
+  }
+  /// Lets the sources reach the joiner only twice a second, each time with one send window.
+  void trickle(const std::vector<const Wires::Node*>& sources, const Wires::Node& joiner, Ms span) {
+    for (Ms passed{}; passed < span; passed += 500ms) {
+      for (const Wires::Node* source : sources) wires.stall(*source, joiner, false);
+      wires.run(1ms);
+      for (const Wires::Node* source : sources) wires.stall(*source, joiner);
+      wires.run(499ms);
+    }
   }
   [[nodiscard]] std::size_t values_sent(const Wires::Node& from, const Wires::Node& to) const {
     std::size_t count = 0;
@@ -32,7 +41,8 @@ struct Joining {
   }
 
   Wires wires;
-  Wires::Node& neighbour = wires.add(in_region("eu", roomy()));
+  Wires::Node& neighbour = wires.add(
+      in_region("eu", {.store = {.capacity_bytes = std::size_t{64} << 20, .max_ttl = hour, .shards = 16}}));
   std::vector<Wires::Node*> afar;
 };
 
@@ -57,27 +67,33 @@ TEST_CASE("first copy: the writers of another region do not wait for a member th
   Joining test{6};
   Wires::Node& second = test.add("eu");
   test.wires.run(20s);
-  test.wires.latency = 200ms;
   Wires::Node& joiner = test.add("eu");
-  REQUIRE(test.wires.run_until([&] { return joiner.store->stats().live > 5; }, 5s));
-  test.wires.run(1s);
+  REQUIRE(test.wires.run_until([&] { return joiner.store->stats().live > 0; }, 5s));
+  test.trickle({&test.neighbour, &second}, joiner, 1s);
   // A writer whose relay dies chooses the next member in its ranking.
   for (const Wires::Node* writer : test.afar) test.wires.cut(*writer, second);
-  test.wires.run(1'500ms);
+  test.trickle({&test.neighbour, &second}, joiner, 1s);
   for (Wires::Node* writer : test.afar) test.wires.set(*writer, writer->host, "new");
-  test.wires.run(1s);
+  test.trickle({&test.neighbour, &second}, joiner, 1s);
   REQUIRE(joiner.store->stats().live < Joining::values);
   for (const Wires::Node* writer : test.afar) CHECK(test.wires.get(test.neighbour, writer->host) == "new");
 }
 
 TEST_CASE("first copy: its progress is logged and counted", "[stream]") {
-  Joining test{0};
-  test.wires.latency = 400ms;
-  Wires::Node& joiner = test.add("eu");
-  REQUIRE(test.wires.run_until([&] { return joiner.logged("copying the data of the cluster: "); }, 20s));
-  CHECK(joiner.logged(std::to_string(joiner.stats().copy_percent) + " % done, about "));
-  const auto held_percent = static_cast<double>(100 * joiner.store->stats().live / Joining::values);
-  CHECK(static_cast<double>(joiner.stats().copy_percent) == Approx(held_percent).margin(25));
+  Wires wires;
+  Setup setup;
+  setup.engine.seeds = {"10.9.9.9:7400"};
+  Wires::Node& joiner = wires.add(setup);
+  Wires::Stranger& source = wires.stranger(joiner);
+  wires.say(source, hello_of(wires, joiner));
+  wires.say(source, Digest{.role = Role::member});
+  for (const std::uint8_t percent : std::array<std::uint8_t, 5>{5, 10, 15, 20, 25}) {
+    CHECK_FALSE(joiner.logged("copying the data"));
+    wires.run(1s);
+    wires.say(source, Heartbeat{.wall = wires.wall(joiner), .scanned_percent = percent});
+    CHECK(joiner.stats().copy_percent == percent);
+  }
+  CHECK(joiner.logged("copying the data of the cluster: 25 % done, about 15 s left"));
 }
 
 }  // namespace

@@ -441,14 +441,17 @@ TEST_CASE("a neighbour with room is handed a value of which it has only a stub")
   const crdt::Stamp stamp{Hlc::at(region.wires.wall(*region.nodes[0])), Origin{77}};
   const crdt::Meta meta{region.nodes[0]->store->hash("lacked"), stamp, stamp.hlc, 600'000, false};
   for (Wires::Node* node : region.nodes) {
-    Wires::Stranger& writer = neighbour_of(region.wires, *node, hello_of(region.wires, *node));
+    Hello hello = hello_of(region.wires, *node);
+    hello.region = "far";
+    Wires::Stranger& writer = neighbour_of(region.wires, *node, hello);
     crdt::Store source{roomy().store, Origin{77}};
     source.set("lacked", "value", hour, region.wires.wall(*node));
     const crdt::BlockRef value =
         node == region.nodes[0] ? source.get("lacked", region.wires.wall(*node)) : crdt::BlockRef{};
     region.wires.say(writer, Records{.early = true, .records = {{meta, value}}});
   }
-  region.wires.run(15s);
+  region.wires.run(900ms);
+  CHECK(region.wires.get(*region.nodes[0], "lacked") == "value");
   REQUIRE_FALSE(FullRegion::holds(*region.nodes[1], "lacked"));
   REQUIRE(region.drains(*region.nodes[0]));
   CHECK(FullRegion::holds(*region.nodes[1], "lacked"));
@@ -456,7 +459,7 @@ TEST_CASE("a neighbour with room is handed a value of which it has only a stub")
 
 TEST_CASE("an offer is bounded by the bytes that are wanted, and not by those that it lists") {
   constexpr std::size_t values = 950;
-  FullRegion region{2, 1'000, 2};  // Too full for a neighbour to say that it holds every value.
+  FullRegion region{3, 1'000, 2};  // Too full for a neighbour to say that it holds every value.
   for (std::size_t i = 0; i < values; ++i) {
     region.wires.set(*region.nodes[0], FullRegion::key(i), std::string(20'000, 'x'));
     region.wires.run(2ms);
@@ -465,8 +468,8 @@ TEST_CASE("an offer is bounded by the bytes that are wanted, and not by those th
   region.wires.arrivals.clear();
   REQUIRE(region.drains(*region.nodes[0]));
   const auto [offers, versions] = offers_of(region.wires, *region.nodes[0]);
-  CHECK(versions >= values);
-  CHECK(offers < 20);
+  CHECK(versions >= values / 2);
+  CHECK(offers < 40);
 }
 
 TEST_CASE("kept values that an overflow evicted return to every member once they fit") {

@@ -10,7 +10,7 @@ import pytest
 from harness import Client, encode
 from rig import Process, eventually, freeze
 
-ENTRIES = 300_000
+ENTRIES = 1_000_000
 
 
 @contextlib.contextmanager
@@ -46,11 +46,12 @@ def test_a_loading_server_answers_its_probes_and_refuses_clients(saved):
     with loading(server, folder):
         with pytest.raises(ConnectionRefusedError):
             Client(server.port)
-        with contextlib.closing(Client(server.port_for("HTTP"))) as probe:
-            probe.send(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\nGET /readyz HTTP/1.0\r\n\r\n")
-            server.process.send_signal(signal.SIGCONT)
-            answers = probe.stream.read().decode()
-        assert answers.startswith("HTTP/1.1 200") and "\r\n\r\nstarting\n" in answers
+        probes = [server.connect(address=server.port_for("HTTP")) for _ in range(2)]
+        for probe, path in zip(probes, (b"/healthz", b"/readyz")):
+            probe.send(b"GET %s HTTP/1.0\r\n\r\n" % path)
+        server.process.send_signal(signal.SIGCONT)
+        alive, ready = (probe.stream.read() for probe in probes)
+        assert alive.endswith(b"\r\n\r\nok\n") and b" 503 " in ready and b"\r\n\r\nstarting\n" in ready
 
 
 @pytest.mark.parametrize("kills", [1, 2])
