@@ -2,9 +2,9 @@
 """tests/bench/production_size.py BUILD: kills, drains, adds and restarts members of the manual's size.
 
 Three members and one of another region run the file of docs/deployment.md, with a capacity in proportion to
-the sessions. A steady load checks every answer meanwhile. The run fails if an answer is wrong, a member copies
-from the other region, or a drain in a region with room times out. Five million sessions need 8 GiB of memory
-with room, and 20 GiB when the members are full.
+the sessions. A steady load checks every answer meanwhile. The run fails if an answer is wrong, a member
+copies from the other region, or a drain in a region with room times out. Five million sessions need 8 GiB of
+memory with room, and 20 GiB when the members are full.
 """
 import argparse
 import contextlib
@@ -37,10 +37,10 @@ def value_of(number, size):
 
 
 def fill(client, prefix, count, size, settle):
+    pair = b"$16\r\n%s%%0%dd\r\n$%d\r\n%%s\r\n" % (prefix, KEY_BYTES - len(prefix), size)
     for first in range(0, count, 500):
         numbers = range(first, min(first + 500, count))
-        pairs = b"".join(b"$16\r\n%s%0*d\r\n$%d\r\n%s\r\n" % (prefix, 16 - len(prefix), i, size, value_of(i, size))
-                         for i in numbers)
+        pairs = b"".join(pair % (i, value_of(i, size)) for i in numbers)
         client.send(b"*%d\r\n$4\r\nMSET\r\n%s" % (1 + 2 * len(numbers), pairs))
         assert client.read() == "OK"
         if first % 10_000 == 0:
@@ -71,7 +71,8 @@ class Cluster:
                  "capacity-bytes": self.capacity}
         variables = {"LD_PRELOAD": str(TURNS), "GEOLRU_CLUSTER": "",
                      "TURNS_FILE": str(self.turns)}
-        server = self.world.start(*(f"--{flag}={value}" for flag, value in flags.items()), environment=variables)
+        words = (f"--{flag}={value}" for flag, value in flags.items())
+        server = self.world.start(*words, environment=variables)
         eventually(lambda: server.http("/readyz")[0] == 200, f"{name} to be warm", LONG, every=0.1)
         self.members[name] = server
         self.serving = {**self.serving, name: server}
@@ -90,11 +91,11 @@ class Cluster:
         return used
 
     def longest_turns(self):
-        """Returns the milliseconds of the longest and the tenth longest turn of a network thread since the last call."""
+        """Returns the longest and tenth longest turn of a network thread since the last call, in ms."""
         lines = self.turns.read_text().split("\n")
         os.truncate(self.turns, 0)
-        turns = sorted((int(line.split()[1]) / 1e3 for line in lines if line.startswith("other ")), reverse=True)
-        return (turns + [1] * 10)[:10:9]
+        turns = [int(line.split()[1]) / 1e3 for line in lines if line.startswith("other ")]
+        return sorted(turns + [1] * 10, reverse=True)[:10:9]  # Turns below 1 ms are not recorded.
 
 
 def connect(server):
@@ -105,17 +106,19 @@ def connect(server):
 
 
 class Load(threading.Thread):
-    """Saves and reads sessions, counts, and sets rows in both regions. A row may be missing only in a full region."""
+    """Saves and reads sessions, counts, and sets rows in both regions. Only a full region may lose a row."""
 
     def __init__(self, cluster, sessions, has_room, seed):
         super().__init__()
-        self.cluster, self.sessions, self.has_room, self.draw = cluster, sessions, has_room, random.Random(seed)
+        self.cluster, self.sessions, self.has_room = cluster, sessions, has_room
+        self.draw = random.Random(seed)
         self.clients, self.saved, self.sums, self.rows = {}, {}, {}, []
         self.answers, self.wrong, self.errors, self.ending = 0, [], [], threading.Event()
 
     def call(self, region, *words):
         """Returns None, and notes an error, if there is no answer. Otherwise returns it in a list."""
-        server = self.draw.choice([each for name, each in self.cluster.serving.items() if name.startswith(region)])
+        servers = [each for name, each in self.cluster.serving.items() if name.startswith(region)]
+        server = self.draw.choice(servers)
         try:
             if server not in self.clients:
                 self.clients[server] = connect(server)
@@ -205,7 +208,8 @@ def measure(world, addresses, sessions, has_room, seed):
     def step(name, cost):
         longest, tenth = cluster.longest_turns()
         costs[name] = cost | {"longest turn, ms": longest, "tenth longest, ms": tenth}
-        print(f"  {name}: " + "; ".join(f"{what} {figure:.2f}" for what, figure in costs[name].items()), flush=True)
+        figures = (f"{what} {figure:.2f}" for what, figure in costs[name].items())
+        print(f"  {name}: {'; '.join(figures)}", flush=True)
 
     step("fill", {"CPU s": cpu_seconds(cluster.members["eu-b"])})
     load = Load(cluster, sessions, has_room, seed)
@@ -253,7 +257,7 @@ def run(given, sessions, has_room):
         addresses = {name: f"127.0.0.1:{stack.enter_context(reserved_port())}"
                      for name in ("eu-a", "eu-b", "eu-c", "us-a")}
         costs, load = measure(world, addresses | {"eu-c2": addresses["eu-c"]}, sessions, has_room, given.seed)
-    print(f"  {load.answers} answers, {len(load.wrong)} wrong; {len(load.errors)} errors {load.errors[:2] or ''}")
+    print(f"  {load.answers} answers, {len(load.wrong)} wrong; {len(load.errors)} errors", *load.errors[:2])
     if has_room and not given.no_peer:
         with tempfile.TemporaryDirectory(prefix="geolru-") as folder:
             program = given.peer or find_peer(given.build, folder)
@@ -264,13 +268,13 @@ def run(given, sessions, has_room):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=pathlib.Path)
     parser.add_argument("--sessions", type=int, nargs="+", default=[500_000, 5_000_000])
     parser.add_argument("--only", choices=("room", "full"))
     parser.add_argument("--peer", type=pathlib.Path, help="path of valkey-server or redis-server")
     parser.add_argument("--no-peer", action="store_true")
-    parser.add_argument("--logs", type=pathlib.Path, help="an empty folder that keeps the files of a single run")
+    parser.add_argument("--logs", type=pathlib.Path, help="an empty folder for the files of a single run")
     parser.add_argument("--seed", type=int, default=1)
     given = parser.parse_args()
     if not TURNS.exists():
@@ -281,8 +285,9 @@ def main():
         runs = [run(given, sessions, mode == "room") for sessions in given.sessions]
         problems += [problem for _, found in runs for problem in found]
         if len(runs) > 1:
+            first, last = runs[0][0], runs[-1][0]
             print("CPU time at the last size ÷ that at the first: " + "; ".join(
-                f"{name} {runs[-1][0][name]['CPU s'] / cost['CPU s']:.1f}" for name, cost in runs[0][0].items()))
+                f"{name} {last[name]['CPU s'] / cost['CPU s']:.1f}" for name, cost in first.items()))
     sys.exit("\n".join(problems) or None)
 
 

@@ -180,7 +180,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("skew: nobody catches up from it", "gossip/replication/sender_scans.cpp",
      "cluster_.clock_watch.is_wrong() || (is_replay", "(is_replay"),
     ("skew: it is no ingress", "gossip/cluster/topology.cpp",
-     "  if (link->progress.is_quarantined()) return Standing::gone;\n", ""),
+     "link->progress.is_quarantined() || link->receipts", "link->receipts"),
     ("skew: an incarnation that never was a member is sent all writes", "gossip/cluster/topology.cpp",
      "view_.membership.find(link.peer().origin) == nullptr", "false"),
     # Anti-entropy, incarnations, departure and health.
