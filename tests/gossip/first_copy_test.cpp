@@ -1,4 +1,6 @@
 // tests/gossip/first_copy_test.cpp – where a new member takes its first copy from, and what it says meanwhile.
+#include <set>
+
 #include "tests/gossip/helpers.hpp"
 #include "tests/support/catch.hpp"
 
@@ -63,20 +65,25 @@ TEST_CASE("first copy: another region is asked only if the neighbour is as silen
   if (pause < 3s) CHECK(test.values_sent(joiner, test.neighbour) == 0);
 }
 
-TEST_CASE("first copy: the writers of another region do not wait for a member that copies", "[stream]") {
+TEST_CASE("first copy: the writers of another region choose another relay than a member that copies",
+          "[stream]") {
   Joining test{6};
-  Wires::Node& second = test.add("eu");
-  test.wires.run(20s);
   Wires::Node& joiner = test.add("eu");
   REQUIRE(test.wires.run_until([&] { return joiner.store->stats().live > 0; }, 5s));
-  test.trickle({&test.neighbour, &second}, joiner, 1s);
-  // A writer whose relay dies chooses the next member in its ranking.
-  for (const Wires::Node* writer : test.afar) test.wires.cut(*writer, second);
-  test.trickle({&test.neighbour, &second}, joiner, 1s);
-  for (Wires::Node* writer : test.afar) test.wires.set(*writer, writer->host, "new");
-  test.trickle({&test.neighbour, &second}, joiner, 1s);
+  test.trickle({&test.neighbour}, joiner, 2'500ms);
   REQUIRE(joiner.store->stats().live < Joining::values);
-  for (const Wires::Node* writer : test.afar) CHECK(test.wires.get(test.neighbour, writer->host) == "new");
+  std::set<std::size_t> have_chosen, still_choose;
+  for (const Wires::Arrival& arrival : test.wires.arrivals) {
+    const Received message = decoded(arrival.frame);
+    const auto* digest = std::get_if<Digest>(&message);
+    if (arrival.to != joiner.index || digest == nullptr) continue;
+    still_choose.erase(arrival.from);
+    if (digest->role != Role::ingress) continue;
+    have_chosen.insert(arrival.from);
+    still_choose.insert(arrival.from);
+  }
+  CHECK_FALSE(have_chosen.empty());
+  CHECK(still_choose.empty());
 }
 
 TEST_CASE("first copy: its progress is logged and counted", "[stream]") {

@@ -449,6 +449,7 @@ TEST_CASE("a neighbour with room is handed a value of which it has only a stub")
     const crdt::BlockRef value =
         node == region.nodes[0] ? source.get("lacked", region.wires.wall(*node)) : crdt::BlockRef{};
     region.wires.say(writer, Records{.early = true, .records = {{meta, value}}});
+    region.wires.say(writer, Goodbye{});
   }
   region.wires.run(900ms);
   CHECK(region.wires.get(*region.nodes[0], "lacked") == "value");
