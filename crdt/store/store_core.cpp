@@ -204,12 +204,12 @@ void StoreCore::sweep(std::size_t slots, WallMs wall) {
   const WallMs now = clock_.now(wall);
   swept_at_.store(wall, std::memory_order_relaxed);
   epochs_.reclaim_all();  // Also frees blocks that were retired by threads which are now idle.
+  const Lock upkeep{upkeep_mutex_};
   if (const std::size_t repaid = overdraft_.repay(slots * repaid_per_slot_swept))
     evict_to_fit(evict_hand_.load(std::memory_order_relaxed) % shards_.size(), nullptr,
                  {.bytes = 2 * repaid});
   check_compaction();
   if (arena_->is_compacting()) help_moving(std::min(slots * debt_per_slot_swept, debt_of_sweep_max));
-  const Lock upkeep{upkeep_mutex_};
   // A little of each shard in turn, so that writers do not wait long for one.
   for (std::size_t done = 0; done < shards_.size() && slots > 0;) {
     std::size_t step = std::min(slots, limits::swept_per_hold_max);

@@ -84,7 +84,12 @@ StoreStats StoreCore::stats() {
   sum.capacity_bytes = options_.capacity_bytes;
   sum.session_sets_dropped = session_sets_dropped_.load(std::memory_order_relaxed);
   sum.too_large = too_large_.load(std::memory_order_relaxed);
-  sum.bytes = bytes_.load(std::memory_order_relaxed);
+  std::size_t overdrawn = 0;
+  {
+    const Lock upkeep{upkeep_mutex_};  // A sweep lowers the overdraft before it evicts for it.
+    sum.bytes = bytes_.load(std::memory_order_relaxed);
+    overdrawn = overdraft_.bytes();
+  }
   sum.reserve_bytes = reserve_->taken();
   std::size_t in_arena = 0;
   sum.pinned_bytes = arena_->pinned_bytes();
@@ -108,7 +113,7 @@ StoreStats StoreCore::stats() {
   sum.resident_bytes = sum.bytes + sum.reserve_bytes + std::max(arena_->held_bytes(), in_arena) - in_arena +
                        erased_tags_.bytes();
   // The overdraft counts only as resident memory.
-  sum.bytes -= std::min(overdraft_.bytes(), sum.bytes - std::min(sum.bytes, sum.capacity_bytes));
+  sum.bytes -= std::min(overdrawn, sum.bytes - std::min(sum.bytes, sum.capacity_bytes));
   if (oldest != WallMs::max()) sum.horizon = oldest;
   return sum;
 }

@@ -1,6 +1,8 @@
 #include <geolru/cache.hpp>
 #include <geolru/config.hpp>
 
+#include <algorithm>
+#include <chrono>
 #include <string>
 
 #include "tests/support/catch.hpp"
@@ -16,4 +18,18 @@ TEST_CASE("eviction: s3fifo is chosen by its name, and keeps what was read throu
   REQUIRE(cache.get("read"));
   for (int i = 0; i < 500; ++i) cache.set(std::to_string(i), "v");
   CHECK(cache.contains("read") == (name != "lru"));
+}
+
+TEST_CASE("eviction: the bytes stay within the capacity while the sweep evicts for a large value", "[lib]") {
+  using Clock = std::chrono::steady_clock;
+  Cache cache{{.capacity_bytes = 8 << 20, .listen = "127.0.0.1:0"}};
+  const std::string value(250, 'v');
+  for (int i = 0; i < 30'000; ++i) cache.set(std::to_string(i), value);
+  std::size_t most = 0;
+  for (const char* key : {"first", "second", "third"}) {
+    cache.set(key, std::string(700'000, 'v'));
+    for (const auto until = Clock::now() + std::chrono::milliseconds{300}; Clock::now() < until;)
+      most = std::max<std::size_t>(most, cache.stats().bytes);
+  }
+  CHECK(most <= cache.stats().capacity_bytes);
 }
