@@ -46,6 +46,8 @@ TEST_CASE("kept: no other value evicts a kept one", "[kept]") {
     write(cache, prefix, 1, 4'000);
     CHECK(held(cache, prefix, 1) == 1);
   }
+  for (int i = 0; i < 10 && options.eviction != Eviction::s3fifo; ++i)
+    CHECK(held(cache, "last:" + std::to_string(i), 1) == 1);
   CHECK(held(cache, "session:", 6'000) == 6'000);
   CHECK_FALSE(is_full(cache));
 }
