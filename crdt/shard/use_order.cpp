@@ -55,7 +55,7 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
   // the newest 3/8 of the bands always count. That fraction is enough for the keys in use (up to 1/4 of the
   // shard) plus the keys that were added since their use (1/10).
   const std::size_t in_use_age_max = shard.evictor().span_of_uses() / 6;
-  visit.bands_in_use = 3 * UseOrder::bands / 8;
+  visit.bands_in_use = UseOrder::bands_in_use_min;
   while (visit.bands_in_use < UseOrder::bands && visit.age_max[visit.bands_in_use - 1] < in_use_age_max)
     ++visit.bands_in_use;
 }

@@ -21,6 +21,8 @@ namespace geolru::crdt {
 struct UseOrder {
   /// Number of bands. They hold about equally many entries, unless many entries were last used at one tick.
   static constexpr unsigned bands = 8;
+  /// This many bands always count as in use; see `may_be_in_use`.
+  static constexpr unsigned bands_in_use_min = 3 * bands / 8;
 
   /// The walk's state in one shard. Times are ticks of that shard.
   struct Visit {

@@ -1,6 +1,8 @@
 // demo/sim/drain_check.cpp – see drain_check.hpp.
 #include "demo/sim/drain_check.hpp"
 
+#include <set>
+
 #include "gossip/cluster/ownership.hpp"
 
 namespace geolru::sim {
@@ -35,17 +37,29 @@ std::vector<crdt::Meta> owned_by(World& world, NodeId node, const Faults& faults
   return owned;
 }
 
+/// Returns the keys that a full node offers only for spare room, because they are idle and its snapshot keeps them.
+std::set<crdt::KeyHash> idle_keys(World& world, NodeId node) {
+  std::set<crdt::KeyHash> idle;
+  if (!world.spec(node).saves_snapshots || world.store(node).stats().evictions == 0) return idle;
+  crdt::UseOrder order;
+  std::vector<crdt::Walked> values;
+  while (!world.store(node).walk_by_use(order, crdt::limits::slots_per_turn_max, world.wall(node), values)) {
+  }
+  for (const crdt::Walked& value : values) {
+    if (value.band >= crdt::UseOrder::bands_in_use_min && !value.is_protected) idle.insert(value.meta.hash);
+  }
+  return idle;
+}
+
 /// Returns true if a neighbour serves the value, or has a reason to refuse it.
-bool has_arrived(World& world, NodeId from, const crdt::Meta& meta) {
+bool has_arrived(World& world, NodeId from, const crdt::Meta& meta, bool is_idle) {
   // The clocks differ, so a value that is about to expire may have expired at the neighbour.
   if (meta.expires() < world.wall(from) + world.spec(from).store.max_drift) return true;
-  // A full node that will save a snapshot offers its idle values only for spare room.
-  const bool keeps_idle_values = world.spec(from).saves_snapshots && world.store(from).stats().evictions != 0;
   for (NodeId node = 0; node < world.size(); ++node) {
     if (node == from || world.region(node) != world.region(from)) continue;
     const bool is_doubtful =
         meta.as_of <= gossip::unsafe_up_to(world.store(node).gc_horizons(), world.engine(from).watermarks());
-    const bool is_declined = keeps_idle_values && !world.store(node).has_spare_room(meta.hash);
+    const bool is_declined = is_idle && !world.store(node).has_spare_room(meta.hash);
     if (is_doubtful || is_declined || is_served_at(world, node, meta)) return true;
   }
   return false;
@@ -67,13 +81,14 @@ void check_drain(Cluster& cluster, Us timeout) {
   };
   const NodeId node = faults.seed % world.size();
   const std::vector<crdt::Meta> owned = owned_by(world, node, faults);
+  const std::set<crdt::KeyHash> idle = idle_keys(world, node);
   const std::uint64_t shortages_before = shortages();
   world.begin_drain(node);
   if (!world.await(timeout, 20ms, [&] { return world.engine(node).is_drained(); }))
     cluster.checker().fail("Hand-over", node, "its drain does not end");
   if (shortages() != shortages_before || faults.protocol_5 + faults.large_values != 0) return;
   for (const crdt::Meta& meta : owned) {
-    if (is_served_at(world, node, meta) && !has_arrived(world, node, meta))
+    if (is_served_at(world, node, meta) && !has_arrived(world, node, meta, idle.contains(meta.hash)))
       cluster.checker().fail("Hand-over", node,
                              "it has drained, but no neighbour holds a value that it owned");
   }
