@@ -209,7 +209,9 @@ void MemberEngine::receive(Now now, LinkId from, std::span<const std::byte> payl
     incarnation_.new_incarnation(now, "somebody else writes as this origin", Incarnation::Keep::everything);
   sessions_.settle(now);
   settle(now);
-  read_reports_.send_if_due();
+  // The values of a first copy are not new to the region, so they displace nothing at their owners. A turn may
+  // bring many messages, so each pays only for about as many new keys as it could hold.
+  if (cluster_.lifecycle.is_copied()) read_reports_.send_if_due(payload.size() / 8 + 1);
 }
 
 // -- Timers ------------------------------------------------------------------------------------------
@@ -252,7 +254,7 @@ void MemberEngine::wake(Now now) {
     r.spare_sender.pump(now);
     deciding_.settle(now);
   }
-  read_reports_.send_if_due();
+  if (cluster_.lifecycle.is_copied()) read_reports_.send_if_due();
   r.backlog.release_streamed(now);
   sessions_.finish_leaving(now);
 }

@@ -40,11 +40,18 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
     if (!may_be_owned && !block.is_copy() && evictor.copies().is_reviewed()) return;
     if (const KeyHash hash = options.hash_of(block); may_be_owned || !evictor.owns(hash)) out.push_back(hash);
   };
-  for (std::size_t group = first; skips_kept && group < end; ++group)
-    evictor.kept().visit_others(group, visit);
+  std::vector<Index::Cell> others;
+  for (std::size_t group = first; skips_kept && group < end; ++group) {
+    evictor.kept().visit_others(group, [&](const Index::Cell& cell) {
+      prefetch(cell.block(), Block::use_bytes);
+      others.push_back(cell);
+    });
+  }
+  std::ranges::for_each(others, visit);
   if (!skips_kept) index.visit_range(range, visit);
   next_ = range.end != Place{} ? std::optional{range.end} : std::nullopt;
-  return (Index::cells_of(end - first) + stretch - 1) / stretch;
+  // After a rebuild of the index, the first pass skips nothing.
+  return std::max(others.size(), (Index::cells_of(end - first) + stretch - 1) / stretch);
 }
 
 }  // namespace geolru::crdt

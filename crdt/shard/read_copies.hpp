@@ -40,8 +40,8 @@ class ReadCopies {
   [[nodiscard]] std::uint32_t last_reported_tick() const { return (began_ - 2) & ticks::mask; }
 
  private:
-  /// Even a skipped entry costs a pass some time, which the bytes that were added must pay for. The others have at
-  /// least as much room as the kept entries, so that delays no pass while they are being evicted.
+  /// A pass is due only after this many bytes were added for each kept entry, because skipping one takes time too.
+  /// In a full store, replacing an eighth of the other entries adds more, so no pass is late.
   static constexpr std::size_t added_per_skipped = 4;
 
   [[nodiscard]] bool is_due(std::size_t size, std::size_t skipped) const {

@@ -1,15 +1,17 @@
 #include "gossip/fetch/read_reports.hpp"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 #include <vector>
 
 namespace geolru::gossip {
 
-void ReadReports::send_if_due() {
+void ReadReports::send_if_due(std::size_t slots) {
   std::vector<crdt::KeyHash> read;
   timers_.stop(Timer::reads);
-  if (store_.collect_read_copies(limits::slots_per_turn_max, read)) timers_.now(Timer::reads);
+  if (store_.collect_read_copies(std::min(slots, limits::slots_per_turn_max), read))
+    timers_.now(Timer::reads);
   tell_owners(read);
 }
 
