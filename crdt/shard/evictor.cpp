@@ -18,6 +18,8 @@ constexpr std::uint32_t protection_max = 4 * arrivals_per_regret;
 constexpr std::size_t spare_sample_size = 64;
 constexpr std::size_t spare_min = 4;
 constexpr std::size_t spare_groups_max = 256;
+/// One sample decides for this fraction of a shard's entries, which is less than the margin above.
+constexpr std::size_t spare_verdict_share = 128;
 
 }  // namespace
 
@@ -80,8 +82,10 @@ Index::Cell Evictor::choose(MayGo which, const Block* spare, Sampling sampling, 
   return policy_->choose(MayGo::any, spare, sampling);
 }
 
-bool Evictor::has_entries_to_spare(Place near) const {
+bool Evictor::has_entries_to_spare(Place near) {
   if (copies_.exceed_budget()) return true;
+  if (spare_verdict_for_ != 0 && --spare_verdict_for_ != 0) return has_spare_entries_;
+  spare_verdict_for_ = kept_.unprotected() / spare_verdict_share;
   std::size_t met = 0;
   std::size_t unread = 0;
   const std::size_t first = index_.home_of(near);
@@ -94,7 +98,7 @@ bool Evictor::has_entries_to_spare(Place near) const {
       unread += cell.block()->use().read ? 0 : 1;
     });
   }
-  return shares_keys() && unread >= spare_min;
+  return has_spare_entries_ = shares_keys() && unread >= spare_min;
 }
 
 /// Returns the greater of two estimates. The first, 1.5 tick steps per entry, is a lower bound: the

@@ -117,7 +117,7 @@ class Evictor {
   }
   /// Returns whether eviction would take a surplus copy or an unread entry, judging by a sample of the
   /// entries near a place.
-  [[nodiscard]] bool has_entries_to_spare(Place near) const;
+  [[nodiscard]] bool has_entries_to_spare(Place near);
 
   // -- Victims ---------------------------------------------------------------------------------------
 
@@ -207,6 +207,8 @@ class Evictor {
   // Ticks from last use to eviction, for the most recently evicted entry that was marked as read.
   std::uint32_t victim_age_ = 0;
   std::uint64_t evictions_ = 0;
+  std::size_t spare_verdict_for_ = 0;  // Number of further calls that `has_spare_entries_` answers.
+  bool has_spare_entries_ = false;
   TickHistory tick_history_;
   KeptValues kept_;
   Pool copy_victims_{Pool::Holds::copies};
