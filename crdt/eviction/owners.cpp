@@ -29,6 +29,7 @@ Owners::Owners(std::vector<Member> members, Origin self, std::size_t copies)
   has_zones_ = std::ranges::any_of(members_, [](const Member& member) { return member.zone != 0; });
   std::vector<Member> by_weight = members_;
   std::ranges::sort(by_weight, {}, &Member::weight);
+  has_one_weight_ = by_weight.empty() || by_weight.front().weight == by_weight.back().weight;
   const auto own = std::ranges::find(members_, self, &Member::origin);
   is_member_ = own != members_.end();
   if (!is_member_) return;
@@ -74,8 +75,9 @@ std::vector<Origin> Owners::ranked(KeyHash hash, std::size_t count) const {
   std::vector<std::pair<double, const Member*>> order;
   order.reserve(members_.size());
   for (const Member& member : members_) {
-    const double cost = -std::log(unit(draw(hash, salt_of(member)))) / static_cast<double>(member.weight);
-    order.emplace_back(cost, &member);
+    const double drawn = unit(draw(hash, salt_of(member)));
+    order.emplace_back(has_one_weight_ ? -drawn : -std::log(drawn) / static_cast<double>(member.weight),
+                       &member);
   }
   count = std::min(count, order.size());
   std::ranges::partial_sort(order,

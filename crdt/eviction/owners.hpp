@@ -62,7 +62,7 @@ class Owners {
   std::vector<Member> members_;  // by origin
   std::size_t copies_;
   std::uint64_t own_salt_ = 0;
-  bool is_member_ = false, has_zones_ = false;
+  bool is_member_ = false, has_zones_ = false, has_one_weight_ = false;
   Rivals in_own_zone_, without_zone_;
   std::map<std::uint64_t, Rivals> other_zones_;
 };

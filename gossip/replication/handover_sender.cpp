@@ -6,7 +6,7 @@
 namespace geolru::gossip {
 namespace {
 
-constexpr std::size_t offer_values_max = limits::records_per_frame_max;
+constexpr std::size_t offer_values_max = 1'024;  // Judging an offer is one turn of the neighbour's loop.
 /// The values that answer one offer end at this size, which bounds the time that a live write waits behind them.
 constexpr std::size_t wanted_bytes_max = 2 * limits::records_frame_bytes_target;
 /// An offer covers at most this many times the bytes of the previous one.
@@ -206,10 +206,7 @@ void HandoverSender::advance_walk(Now now) {
   if (now.steady >= next_step_at_) {
     std::vector<crdt::Walked> values;
     walk_->is_complete = store_.walk_by_use(walk_->order, limits::slots_per_turn_max, now.wall, values);
-    for (const crdt::Walked& value : values) {
-      distribute(value);
-      if (value.block->is_kept()) distribute_kept(value);
-    }
+    for (const crdt::Walked& value : values) distribute(value);
     next_step_at_ = ownership_.is_draining() ? now.steady : now.steady + walk_pause;
   }
   if (!walk_->is_complete) timers_.schedule_by(Timer::handover, next_step_at_);
@@ -224,35 +221,37 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   const auto owns = [&](const crdt::Owners& viewpoint) { return viewpoint.owns(hash); };
   const bool comes_back = walk_->keeps_idle_values && !may_be_in_use;
   const bool may_be_last = ownership_.is_draining() && value.block->use().read && !comes_back;
-  if (!may_be_last && !walk_->affected.empty() && std::ranges::none_of(walk_->affected, owns)) return;
-  const std::vector<Origin> before = walk_->before.ranked(hash, options_.copies);
+  const bool may_move = may_be_last || walk_->affected.empty() || std::ranges::any_of(walk_->affected, owns);
+  if (!may_move && !value.block->is_kept()) return;
+  const std::vector<Origin> after = walk_->after.ranked(hash, options_.copies);
+  if (value.block->is_kept()) distribute_kept(value, after);
+  if (!may_move) return;
   // The switch to zones follows the hand-over of the last old node at once, so `before` misses its values.
   const bool was_handed = walk_->replaces_all && !value.is_copy;
-  const bool was_own =
-      (includes_value(before, store_.self()) || was_handed) && !is_copy_from_start(value, walk_->before);
+  const bool was_own = (walk_->before.owns(hash) || was_handed) && !is_copy_from_start(value, walk_->before);
   const Item item{.meta = value.meta,
                   .bytes = value.block->footprint(),
                   .band = static_cast<std::uint8_t>(value.band),
                   .may_be_in_use = may_be_in_use,
                   .is_given_up = may_be_last || (!comes_back && was_own && !walk_->after.owns(hash)),
                   .is_protected = value.is_protected};
-  for (const Origin owner : walk_->after.ranked(hash, options_.copies)) {
+  for (const Origin owner : after) {
     const Link* const link = links_.with(owner);
     if (link == nullptr) continue;
     const Recipient& recipient = recipients_[*link];
     if (recipient.needs == Recipient::Needs::nothing_yet) continue;
-    if (recipient.needs == Recipient::Needs::changes && includes_value(before, owner) && !may_be_last)
+    if (recipient.needs == Recipient::Needs::changes && !may_be_last &&
+        includes_value(walk_->before.ranked(hash, options_.copies), owner))
       continue;
     enqueue(*link, item);
   }
 }
 
 /// Every member stores every kept value, so a share also includes those that the member does not own.
-void HandoverSender::distribute_kept(const crdt::Walked& value) {
+void HandoverSender::distribute_kept(const crdt::Walked& value, const std::vector<Origin>& owners) {
   for (const auto& [origin, link] : links_.established()) {
-    if (recipients_[*link].needs != Recipient::Needs::share || !is_recipient(*link) ||
-        link->peer().version < protocol_version_of_replays ||
-        includes_value(walk_->after.ranked(value.meta.hash, options_.copies), origin))
+    if (recipients_[*link].needs != Recipient::Needs::share || includes_value(owners, origin) ||
+        !is_recipient(*link) || link->peer().version < protocol_version_of_replays)
       continue;
     enqueue(*link, {.meta = value.meta,
                     .bytes = value.block->footprint(),

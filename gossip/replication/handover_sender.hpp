@@ -95,7 +95,7 @@ class HandoverSender : Component {
   [[nodiscard]] bool may_lack_values(const Link& link) const;
   void advance_walk(Now now);
   void distribute(const crdt::Walked& value);
-  void distribute_kept(const crdt::Walked& value);
+  void distribute_kept(const crdt::Walked& value, const std::vector<Origin>& owners);
   void enqueue(const Link& link, const Item& item);
   void release(const Item& item);
   void send_offer(Now now, Link& link);
