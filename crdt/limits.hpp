@@ -20,6 +20,8 @@ inline constexpr std::size_t shards_max = 64;
 /// A shard with at most this many entries is an exact LRU and evicts expired entries first. A larger one
 /// samples.
 inline constexpr std::size_t entries_exact = 64;
+/// Kept values count as full from this percentage of their room, because eviction holds them just below all of it.
+inline constexpr std::size_t kept_full_percent = 99;
 /// Maximum number of distinct origins in one shard.
 inline constexpr std::size_t origins_per_shard_max = 0xfff0;
 /// Number of oversize loads that the store remembers for `explain`.

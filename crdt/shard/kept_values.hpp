@@ -80,7 +80,8 @@ class KeptValues {
     std::uint8_t& bits = skipped_[number / group_cells];
     bits = static_cast<std::uint8_t>(is_skipped ? bits | bit : bits & ~bit);
   }
-  /// Calls `visit(cell)` for the entries of a group that are not known to be kept. `visit` may `note` that.
+  /// Calls `visit(cell)` for the entries of a group that are not known to be kept. If an entry turns out to
+  /// be kept, `visit` should call `note`, so that the next search skips it.
   template <typename Visit>
   void visit_others(std::size_t group, Visit visit) {
     const unsigned wanted = unknown_in(group);

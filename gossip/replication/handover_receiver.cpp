@@ -6,16 +6,16 @@
 namespace geolru::gossip {
 namespace {
 
-/// Percentages of the room for kept values. No copy is taken back from the first on, so that the repair of an
-/// overflow causes none. The distance to the second limits the number of walks while sessions expire.
-constexpr std::size_t kept_full_percent = 99, kept_refill_percent = 95;
+/// After an overflow, a member asks for the evicted kept values once the others take less than this percentage of
+/// their room. A higher one would start a walk whenever a few sessions have expired.
+constexpr std::size_t kept_refill_percent = 95;
 
 }  // namespace
 
 void HandoverReceiver::on_round() {
   is_due_ = true;
   const std::size_t percent = store_.kept_percent();
-  if (percent >= kept_full_percent) has_overflowed_ = true;
+  if (percent >= limits::kept_full_percent) has_overflowed_ = true;
   if (percent < kept_refill_percent && std::exchange(has_overflowed_, false)) start_over();
 }
 
@@ -121,7 +121,7 @@ bool HandoverReceiver::is_kept_copy(crdt::KeyHash hash) const {
 
 /// An additional copy must not displace an entry of which the region may have no other.
 bool HandoverReceiver::has_room_for(crdt::KeyHash hash) {
-  return is_kept_copy(hash) ? store_.kept_percent() < kept_full_percent : store_.has_spare_room(hash);
+  return is_kept_copy(hash) ? store_.kept_percent() < limits::kept_full_percent : store_.has_spare_room(hash);
 }
 
 /// Sends the waiting answer once the previous offer's large values have arrived. So at most one offer's

@@ -91,8 +91,7 @@ Health Cache::health() const {
     health.problems.push_back({"source_behind",
                                "a loader's as_of is more than 5 s old, so its values may not be "
                                "stored; check the database's replica and its heartbeat"});
-  // Eviction holds the kept values just below their limit once they have reached it.
-  if (impl().store.kept_percent() >= 99)
+  if (impl().store.kept_percent() >= crdt::limits::kept_full_percent)
     health.problems.push_back(
         {"kept_full",
          "the values of kept_keys take half of the capacity, so further ones cause evictions of kept values; "

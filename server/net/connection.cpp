@@ -17,7 +17,7 @@ constexpr std::size_t unsent_bytes_to_pause = std::size_t{4} << 20;
 constexpr std::size_t input_bytes_while_waiting = std::size_t{1} << 20;
 /// A client without the password may have this many bytes of requests and replies waiting.
 constexpr std::size_t unauthenticated_bytes_max = std::size_t{16} << 10;
-/// A client with more to serve lets the others go first, once the loop has not polled its sockets for this long.
+/// A pipeline yields to the other clients once the current turn of the event loop has lasted this long.
 constexpr Ms turn_max{2};
 /// A read of this size is probably followed by another.
 constexpr std::size_t long_read_bytes = std::size_t{16} << 10;
