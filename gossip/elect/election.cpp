@@ -98,10 +98,17 @@ void Election::review_neighbours(Now now) {
   const bool is_resuming = now.steady < resuming_until_;
   for (auto each = neighbours_.begin(); each != neighbours_.end();) {
     auto& [origin, neighbour] = *each;
+    // A node that has stalled need not wait for a neighbour that has ended, and whose last decision has arrived.
+    // The record of a member disappears when its successor starts.
+    const Member* const member = cluster_.membership.find(origin);
+    const bool has_ended = member == nullptr
+                               ? neighbour.rank == Rank::none
+                               : member->left && cluster_.watermarks.of(origin) >= member->stamp;
+    const Ms patience = is_resuming && !has_ended ? timing::takeover_wait : relink_wait;
     if (const Link* const link = links_.with(origin)) {
       neighbour.unlinked_since.reset();
       neighbour.is_live = is_live_neighbour(now, *link) || (neighbour.is_live && is_resuming);
-    } else if (has_waited(now, neighbour.unlinked_since, is_resuming ? timing::takeover_wait : relink_wait)) {
+    } else if (has_waited(now, neighbour.unlinked_since, patience)) {
       each = neighbours_.erase(each);
       continue;
     }

@@ -233,6 +233,39 @@ TEST_CASE("decide: a node that has stalled decides again only after its neighbou
   CHECK(value_of(region.await(region.first, id)) == "1");
 }
 
+TEST_CASE("decide: a node that has stalled does not wait for a neighbour that left meanwhile", "[decide]") {
+  Deciders region;
+  region.wires.stall(region.first, region.third);
+  region.wires.stall(region.third, region.first);
+  region.wires.act(region.third, [](Engine& engine, Now at) { engine.leave(at, 100ms); });
+  region.wires.run(500ms);
+  region.wires.steady += 2'500ms;
+  region.wires.cut(region.first, region.third);
+  const CallId id = region.begin(region.first, plus_one("k"), {.timeout = patience_for_takeover});
+  CHECK(region.wires.run_until([&] { return Deciders::has_ended(region.first, id); }, 1s));
+  CHECK(value_of(region.await(region.first, id)) == "1");
+}
+
+TEST_CASE("decide: a node that has stalled does not wait for a neighbour that has restarted", "[decide]") {
+  Deciders region;
+  region.wires.steady += 2'500ms;
+  region.wires.stall(region.first, region.third);
+  const CallId id = region.begin(region.first, plus_one("k"), {.timeout = patience_for_takeover});
+  region.wires.act(region.third, [](Engine& engine, Now at) { engine.leave(at, 0ms); });
+  region.wires.run(2ms);
+  region.wires.cut(region.first, region.third);
+  Setup successor = joining({&region.first}, sharing(roomy()));
+  successor.engine.name = "n" + std::to_string(region.third.index + 1);
+  successor.engine.advertise = region.third.address();
+  region.wires.add(successor);
+  region.wires.run(1s);
+  int decided = 0;  // The successor has taken some of the keys.
+  for (int key = 0; key < 50; ++key)
+    decided += region.first.engine->decides(region.first.store->hash(std::to_string(key))) ? 1 : 0;
+  CHECK(decided != 0);
+  CHECK(value_of(region.await(region.first, id)) == "1");
+}
+
 TEST_CASE("decide: a call that may decide alone goes to the successor of a silent decider", "[decide]") {
   Deciders region;
   for (const Node* node : {&region.second, &region.third}) {
