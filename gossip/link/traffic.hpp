@@ -66,7 +66,7 @@ class ReceiptWatch {
   void on_postponed(SteadyMs now) { postpones_until_ = now + timing::acknowledged_within; }
   [[nodiscard]] bool is_postponing(SteadyMs now) const { return now < postpones_until_; }
   /// Called each round while the peer wants another member of its region to be the relay.
-  void on_declined(SteadyMs now) { declines_until_ = now + timing::acknowledged_within; }
+  void on_declined(SteadyMs now) { declines_until_ = now + timing::declined_for; }
   [[nodiscard]] bool is_declining(SteadyMs now) const { return now < declines_until_; }
   [[nodiscard]] bool is_reading(SteadyMs now) const { return now < reads_until_; }
   /// Called when the peer requests a catch-up, or sends a receipt.

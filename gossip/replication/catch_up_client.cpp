@@ -42,11 +42,11 @@ void CatchUpClient::on_records(Now now, const Link& link) {
   if (is_receiving(link)) region_source_.on_neighbour_sends(now, link);
   if (link.streams.in() != Link::In::requested || requests_[link].is_cancelled || requests_[link].is_replay)
     return;
-  claim_source(now, link, stall_max(link));
+  claim_source(now, link, stall_max(now, link));
 }
 
 void CatchUpClient::on_scanned(Now now, const Link& link, unsigned percent) {
-  if ((ever_caught_up_ && cluster_.lifecycle.is_copied()) || has_other_source(now, link)) return;
+  if (has_first_copy() || has_other_source(now, link)) return;
   stats_.copy_percent = std::min(percent, 99U);
   if (!copying_) copying_.emplace(Words{"copying the data of the cluster"}, requests_[link].began_at);
   if (auto line = copying_->report(now.steady, percent / 100.0)) outbox_.add(*std::move(line));
@@ -65,7 +65,8 @@ void CatchUpClient::on_round(Now now) {
 void CatchUpClient::coordinate(Now now, Link& link) {
   CatchUpRequest& state = requests_[link];
   const bool may_tell = link.speaks_replays() && outbox_.can_send(link, Priority::control);
-  if (may_tell && copies_from_neighbour(now)) outbox_.send(link, CatchUpNotice{.declines = true});
+  if (may_tell && copies_from_neighbour(now, timing::takeover_wait - timing::declined_for))
+    outbox_.send(link, CatchUpNotice{.declines = true});
   const Link* const source = has_other_source(now, link) ? links_.with(source_.peer) : nullptr;
   const bool awaits_region = region_source_.is_taken(now) || (source != nullptr && !source->is_near());
   if (may_tell && (state.deferred_at || state.is_cancelled) && link.relays() && awaits_region)
@@ -338,12 +339,13 @@ bool CatchUpClient::lacks_much(const Link& link) const {
 }
 
 /// Returns true while this node lacks its first copy, and a neighbour that has joined is sending it or is about to.
-bool CatchUpClient::copies_from_neighbour(Now now) const {
-  if (ever_caught_up_ && cluster_.lifecycle.is_copied()) return false;
+/// The copy must have advanced `within` this time.
+bool CatchUpClient::copies_from_neighbour(Now now, Ms within) const {
+  if (has_first_copy()) return false;
   return links_.any_established([&](const Link& link) {
     const SteadyMs advanced_at = std::max(requests_[link].advanced_at, link.session.opened_at());
     return is_live_neighbour(now, link) && !link.roles.is_joining() && !link.peer().address.empty() &&
-           link.streams.in() != Link::In::live && now.steady - advanced_at < timing::takeover_wait;
+           link.streams.in() != Link::In::live && now.steady - advanced_at < within;
   });
 }
 
@@ -351,7 +353,7 @@ bool CatchUpClient::copies_from_neighbour(Now now) const {
 /// set that a neighbour has too. Its link may have opened just before those of the neighbours.
 bool CatchUpClient::prefers_neighbour(Now now, const Link& link) const {
   if (link.is_near()) return false;
-  if (copies_from_neighbour(now)) return true;
+  if (copies_from_neighbour(now, timing::takeover_wait)) return true;
   if (ever_caught_up_ || now.steady - link.session.opened_at() >= timing::catch_up_stall) return false;
   if (cluster_.dialer.has_untried_seed()) return true;
   return std::ranges::any_of(cluster_.peers.running_members(), [&](const Member* member) {
@@ -361,8 +363,17 @@ bool CatchUpClient::prefers_neighbour(Now now, const Link& link) const {
 
 /// Returns how long a catch-up may pause before another peer is asked. A second source repeats the whole first
 /// copy, so a neighbour that sends it keeps its turn for as long as it counts as alive.
-Ms CatchUpClient::stall_max(const Link& link) const {
-  return link.is_near() && !ever_caught_up_ ? timing::takeover_wait : timing::catch_up_stall;
+Ms CatchUpClient::stall_max(Now now, const Link& link) const {
+  if (!link.is_near() || ever_caught_up_) return timing::catch_up_stall;
+  return link.activity.heard_at() + timing::takeover_wait - now.steady;
+}
+
+bool CatchUpClient::awaits_silent_source(Now now) const {
+  const auto silence = [&](const Link& link) { return now.steady - link.activity.heard_at(); };
+  const Link* const source = now.steady < source_.until ? links_.with(source_.peer) : nullptr;
+  return source != nullptr && source->is_near() && silence(*source) >= timing::catch_up_stall &&
+         links_.any_established(
+             [&](const Link& other) { return &other != source && silence(other) < timing::stream_gap; });
 }
 
 /// Returns true if the request to this peer must wait for another peer's catch-up. A node that has caught up
@@ -419,7 +430,7 @@ void CatchUpClient::request(Now now, Link& link, Request what, bool is_replay) {
   requests_[link].is_for_region = what == Request::catch_up && !is_replay && !link.is_near() &&
                                   (ever_caught_up_ ? lacks_much(link) : is_large(link));
   if (requests_[link].is_for_region) region_source_.on_progress(now, link, false);
-  if (!is_replay) claim_source(now, link, stall_max(link));
+  if (!is_replay) claim_source(now, link, stall_max(now, link));
   if (auto kept = cut_off_.extract(link.peer().origin); kept && !requests_[link].current)
     requests_[link].current = std::move(kept.mapped());
   send_request(now, link, what);

@@ -46,6 +46,8 @@ class CatchUpClient : Component {
   /// Returns true if this peer should not be invited to send missing writes. Either another peer is already
   /// sending them, or doing so would replace an interrupted catch-up that can still be resumed.
   [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
+  /// Returns true while a neighbour that has fallen silent keeps its turn, although another peer could go on.
+  [[nodiscard]] bool awaits_silent_source(Now now) const;
   [[nodiscard]] RegionSource& region_source() { return region_source_; }
   [[nodiscard]] const RegionSource& region_source() const { return region_source_; }
 
@@ -132,9 +134,10 @@ class CatchUpClient : Component {
   [[nodiscard]] Ms patience_with(Now now, const Link& forgetful) const;
   [[nodiscard]] bool expects_neighbour(Now now, const Link& peer) const;
   [[nodiscard]] bool lacks_much(const Link& link) const;
-  [[nodiscard]] bool copies_from_neighbour(Now now) const;
+  [[nodiscard]] bool has_first_copy() const { return ever_caught_up_ && cluster_.lifecycle.is_copied(); }
+  [[nodiscard]] bool copies_from_neighbour(Now now, Ms within) const;
   [[nodiscard]] bool prefers_neighbour(Now now, const Link& link) const;
-  [[nodiscard]] Ms stall_max(const Link& link) const;
+  [[nodiscard]] Ms stall_max(Now now, const Link& link) const;
   [[nodiscard]] bool is_deferred(Now now, const Link& link);
   [[nodiscard]] bool has_other_source(Now now, const Link& link) const {
     return now.steady < source_.until && source_.peer != link.peer().origin;

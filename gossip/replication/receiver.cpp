@@ -93,6 +93,8 @@ void Receiver::send_receipt(Now now, Link& link) {
 }
 
 void Receiver::on_tick(Now now) {
+  // The next source of the first copy gets a whole `connect_timeout`.
+  if (catch_up_client_.awaits_silent_source(now)) cluster_.lifecycle.on_copy_advanced(now);
   for (const auto& [origin, link] : links_.established()) {
     // On a narrow link, one frame of the first copy can take longer than `connect_timeout`.
     const SteadyMs heard_at = link->activity.heard_at();

@@ -65,6 +65,19 @@ TEST_CASE("first copy: another region is asked only if the neighbour is as silen
   if (pause < 3s) CHECK(test.values_sent(joiner, test.neighbour) == 0);
 }
 
+TEST_CASE("first copy: the joining goes on while another region replaces the silent neighbours", "[stream]") {
+  Joining test{1};
+  const std::vector<Wires::Node*> neighbours{&test.neighbour, &test.add("eu"), &test.add("eu")};
+  test.wires.run(20s);
+  Setup setup = joining({&test.neighbour}, in_region("eu", roomy()));
+  setup.engine.connect_timeout = 2s;  // Less than a silent source may keep its turn.
+  Wires::Node& joiner = test.wires.add(setup);
+  REQUIRE(test.wires.run_until([&] { return joiner.store->stats().live > 100; }, 10s));
+  for (const Wires::Node* neighbour : neighbours) test.wires.stall(*neighbour, joiner);
+  REQUIRE(test.wires.run_until([&] { return !joiner.engine->health(test.wires.now(joiner)).joining; }, 30s));
+  CHECK(joiner.store->stats().live == Joining::values);
+}
+
 TEST_CASE("first copy: the writers of another region choose another relay than a member that copies",
           "[stream]") {
   Joining test{6};
