@@ -284,9 +284,9 @@ std::uint64_t SnapshotDir::write_aside(crdt::EngineStore& store, const gossip::S
                                        crdt::WallMs now, const Report& report) {
   // The start has deleted this cache's previous snapshot, so a file of that name is not its own.
   if (exists_in(directory_.get(), snapshot_name))
-    throw_errno("another file called \"snapshot\" is in the way", EEXIST);
+    throw_errno("another file called snapshot is in the way", EEXIST);
   const FileDescriptor file = open_file(aside_name, O_WRONLY | O_CREAT | O_EXCL);
-  if (!file) throw_errno("creating \"snapshot.tmp\" failed");
+  if (!file) throw_errno("creating snapshot.tmp failed");
   has_aside_ = true;
   const rlim_t size_max = file_size_limit();
   off_t size = 0, started = 0;

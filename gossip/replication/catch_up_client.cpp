@@ -47,8 +47,10 @@ void CatchUpClient::on_records(Now now, const Link& link) {
 
 void CatchUpClient::on_scanned(Now now, const Link& link, unsigned percent) {
   if (has_first_copy() || has_other_source(now, link)) return;
-  stats_.copy_percent = std::min(percent, 99U);
-  if (!copying_) copying_.emplace(Words{"copying the data of the cluster"}, requests_[link].began_at);
+  // Another source begins again, and the estimate with it.
+  const bool has_restarted = percent < std::exchange(stats_.copy_percent, std::min(percent, 99U));
+  if (!copying_ || has_restarted)
+    copying_.emplace(Words{"copying the data of the cluster"}, requests_[link].began_at);
   if (auto line = copying_->report(now.steady, percent / 100.0)) outbox_.add(*std::move(line));
 }
 
