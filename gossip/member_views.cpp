@@ -41,7 +41,7 @@ Health MemberEngine::health(Now now) const {
   followers_.add_to(health, now);
   health.joining = is_joining(now);
   health.warm = sessions_.is_warm(now);
-  replication_.restoration.add_to(health, now);
+  replication_.restoration.add_to(health);
   deciding_.add_to(health, now);
   reserve_watch_.add_to(health);
   return health;

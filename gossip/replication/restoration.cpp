@@ -72,10 +72,10 @@ SavedState Restoration::save(Now now) {
   return saved;
 }
 
-void Restoration::add_to(Health& health, Now now) const {
+void Restoration::add_to(Health& health) const {
   if (!withholds()) return;
   // Readiness probes ask for `warm`. A member that never returns must not keep all others out of service.
-  if (now.steady - started_.steady < options_.connect_timeout) health.warm = false;
+  if (!unconfirmed_->is_overdue) health.warm = false;
   add_problem(
       health.problems, "snapshot_unconfirmed",
       "the values of the snapshot are not served until this node has caught up from a peer that "
@@ -102,13 +102,16 @@ void Restoration::on_tick(Now now) {
   if (!unconfirmed_) return;
   const Ms waited = now.steady - started_.steady;
   store_.expect_withheld(withholds() && waited < unavailable_for);
-  if (withholds() && options_.restart.serves_unconfirmed && waited >= options_.connect_timeout) {
+  unconfirmed_->is_overdue = waited >= options_.connect_timeout;
+  if (withholds() && options_.restart.serves_unconfirmed && unconfirmed_->is_overdue) {
     outbox_.log(now, Severity::warning, Topic::snapshot, "unconfirmed",
                 "serving the values of the snapshot although no peer has confirmed them, because "
                 "serve_unconfirmed_snapshot is set: some may have been erased or overwritten");
     release_above({});
   }
   timers_.set(Timer::restoration, now.steady + timing::round_interval);
+  if (!unconfirmed_->is_overdue)
+    timers_.schedule_by(Timer::restoration, started_.steady + options_.connect_timeout);
   if (waited >= std::max(options_.restart.max_age, options_.connect_timeout)) give_up_some(now);
 }
 

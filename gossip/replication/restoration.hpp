@@ -40,7 +40,7 @@ class Restoration : Component {
   /// Returns true while the store withholds restored values.
   [[nodiscard]] bool withholds() const { return !withheld_up_to().is_zero(); }
   [[nodiscard]] Hlc withheld_up_to() const { return unconfirmed_ ? unconfirmed_->withheld_up_to : Hlc{}; }
-  void add_to(Health& health, Now now) const;
+  void add_to(Health& health) const;
   /// Returns true once after restored values have been released.
   [[nodiscard]] bool take_released() { return std::exchange(was_released_, false); }
   /// Returns true once after the restored values have been dropped.
@@ -75,6 +75,7 @@ class Restoration : Component {
   struct Unconfirmed {
     Hlc withheld_up_to;
     bool has_caught_up = false;
+    bool is_overdue = false;          // A tick after `connect_timeout` has not released the values.
     crdt::ScanPoint dropped_up_to{};  // Progress in dropping the values, once the wait has been given up.
   };
   struct Peer {
