@@ -63,7 +63,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "return spread(static_cast<std::uint64_t>(hash) ^ salt);",
      "return spread(static_cast<std::uint64_t>(hash) + salt % 3);"),
     ("owners: in proportion to weight", "crdt/eviction/owners.cpp",
-     "/ static_cast<double>(member.weight);", "/ (static_cast<void>(member.weight), 1.0);"),
+     "/ static_cast<double>(member.weight),", "/ (static_cast<void>(member.weight), 1.0),"),
     ("owners: one knows by itself what it keeps", "crdt/eviction/owners.cpp",
      "if (likes.exponent != 1) {", "if (false) {"),
     ("owners: what is kept for others counts as read", "crdt/shard/shard.cpp",

@@ -19,7 +19,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("hand-over: a value that may have been overwritten is not wanted", RECEIVER,
      "meta.as_of > unsafe && ", "(unsafe.is_zero() || true) && "),
     ("hand-over: an additional copy needs spare room", "crdt/shard/evictor.cpp",
-     "return shares_keys() && unread >= spare_min;", "return true;"),
+     "= shares_keys() && unread >= spare_min;", "= true;"),
     ("hand-over: the entries that a node owns are not spare room", RECEIVER,
      "timers_.now(Timer::protection);", "{}"),
     ("hand-over: an offered entry counts as owned", "crdt/store/engine_ownership.cpp",

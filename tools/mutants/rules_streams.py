@@ -134,7 +134,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "gossip/replication/catch_up_client.cpp",
      " || now.steady - *since < timing::defer_max;", " || true;"),
     ("catch-up: a peer stays the source while its records arrive", "gossip/replication/catch_up_client.cpp",
-     "    return;\n  claim_source(now, link, stall_max(link));", "    return;"),
+     "    return;\n  claim_source(now, link, stall_max(now, link));", "    return;"),
     ("early changes: new writes are sent ahead of a long catch-up", "gossip/replication/sender.cpp",
      "  if (streams_[link].sends_early) pump_early(now, link);\n", ""),
     ("catch-up window: a catch-up waits for the peer's receipts", "gossip/replication/sender_scans.cpp",
