@@ -151,8 +151,9 @@ void Sender::begin_relaying(const Link& from) {
 Stamps Sender::relayed_watermarks(Now now) const {
   Stamps watermarks;
   for (const Link& link : links_) {
-    if (!link.is_streaming_in(now.steady)) continue;
-    if (link.relays()) crdt::raise_stamp(watermarks, link.peer().origin, Hlc{});
+    // A push can make a stream live without a request, so the last request may be older than the peer's role.
+    if (!link.is_streaming_in(now.steady) || !link.relays()) continue;
+    crdt::raise_stamp(watermarks, link.peer().origin, Hlc{});
     if (link.streams.in() == Link::In::live && link.streams.is_relay_requested())
       crdt::raise_stamp(watermarks, link.peer().origin,
                         std::min(link.streams.peer_watermark(), watermarks_.of(link.peer().origin)));

@@ -127,6 +127,12 @@ TEST_CASE("swarm: a full neighbour declines the idle values that a draining node
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a former relay passes on no watermark of a writer that now streams to everyone", "[sim]") {
+  const Outcome outcome = run(Faults::swarm(224716609));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: a confirmation reports a joiner that is cut off, because it admits itself", "[sim]") {
   const Outcome outcome = run(Faults::swarm(GENERATE(646965830ULL, 646966641ULL)));
   INFO(outcome.problem);
