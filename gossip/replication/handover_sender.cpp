@@ -222,9 +222,11 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   const bool comes_back = walk_->keeps_idle_values && !may_be_in_use;
   const bool may_be_last = ownership_.is_draining() && value.block->use().read && !comes_back;
   const bool may_move = may_be_last || walk_->affected.empty() || std::ranges::any_of(walk_->affected, owns);
-  if (!may_move && !value.block->is_kept()) return;
+  // The block's own flag may be read only under its shard's lock.
+  const bool is_kept = !crdt::is_large(*value.block) && store_.options().key_rules.keeps(value.block->key());
+  if (!may_move && !is_kept) return;
   const std::vector<Origin> after = walk_->after.ranked(hash, options_.copies);
-  if (value.block->is_kept()) distribute_kept(value, after);
+  if (is_kept) distribute_kept(value, after);
   if (!may_move) return;
   // The switch to zones follows the hand-over of the last old node at once, so `before` misses its values.
   const bool was_handed = walk_->replaces_all && !value.is_copy;
