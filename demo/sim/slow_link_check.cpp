@@ -92,7 +92,10 @@ class SlowLinkCheck final : Watcher {
     const NodeId node = member_of(0);
     const bool erases = random_.chance(500);
     if (erases) world_.erase(node, key);
-    if (!erases || random_.chance(500)) write(node, key, random_.pick({100U, 1'000U}));
+    if (erases && !random_.chance(500)) return;
+    const std::size_t bytes = random_.pick({100U, 1'000U});
+    if (erases && bytes > crdt::Lane::early_value_bytes_max) unseen_erases_.insert(last_erase_);
+    write(node, key, bytes);
   }
 
   void use_for(Us time) {
@@ -122,6 +125,7 @@ class SlowLinkCheck final : Watcher {
     Write& made = writes_[write.stamp.origin].emplace_back(write);
     made.as_of = world_.version_at(node, write.hash).as_of;
     made.made_at = world_.now();
+    if (write.deleted) last_erase_ = write.stamp;
     if (write.deleted && must_erases_overtake_) erases_.push_back(made);
   }
   void delivering(NodeId to, NodeId from, const gossip::Received* message, const Frame&) override {
@@ -185,7 +189,7 @@ class SlowLinkCheck final : Watcher {
     // No watermark covers the writes of the last moment, which anti-entropy brings after the backlog.
     world_.events().after(2 * redial_time + 4s, [=, this, covered = world_.now() - 500ms] {
       for (const Write& write : writes_[ended]) {
-        if (write.deleted && write.made_at < covered)
+        if (write.deleted && write.made_at < covered && !unseen_erases_.contains(write.stamp))
           check_arrival(write, "of a writer that has ended has not arrived after 14 s");
       }
     });
@@ -316,6 +320,9 @@ class SlowLinkCheck final : Watcher {
   std::map<Origin, std::vector<Write>> writes_;
   std::map<std::pair<NodeId, Origin>, std::size_t> covered_;  // Number of `writes_` that a watermark covers.
   std::deque<Write> erases_;                                  // The erases that are being timed.
+  // Erases that a bulk value replaced at once. No stub records them, and a proxy's ring may have lost them.
+  std::set<Stamp> unseen_erases_;
+  Stamp last_erase_;
   std::optional<NodeId> thin_;
   bool must_erases_overtake_ = true, has_sessions_ = true;
   std::size_t steps_ = 0, budget_ = 0, written_ = 0, crossed_ = 0;

@@ -37,7 +37,7 @@ TEST_CASE("slow link: the erases of a writer that restarts during the backlog do
       {.seed = GENERATE(0U, 1U, 2U), .fault = deploy, .lasts = 30s, .restarts_late = true}, nullptr));
 }
 
-TEST_CASE("slow link: an erase overtakes although a bulk value replaced it at once, and its writer crashes",
+TEST_CASE("slow link: an erase that has left the proxy's ring comes with the value that replaced it",
           "[sim]") {
   CHECK_NOTHROW(check_slow_link(SlowLink::draw(341546104), nullptr));
 }
