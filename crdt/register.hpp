@@ -48,7 +48,6 @@ struct Incoming {
   std::uint32_t large_bytes = 0;  ///< Size of a value that the sender holds and sends in chunks; otherwise 0.
   bool is_held = false;           ///< The sender holds the value but omits it.
   std::string_view attributes = {};  ///< The value's attributes, which must be valid; see attributes.hpp.
-  bool follows_erase = false;        ///< See `Outgoing::follows_erase`.
 };
 
 /// Returns a hash that identifies a value, so that its chunks may come from several senders. Never 0.

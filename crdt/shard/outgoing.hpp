@@ -16,8 +16,6 @@ struct Outgoing {
   /// Set by a drain if this node made the record by a write, and not by a load. An amendment looks like a load.
   bool is_written_here = false;
   bool is_loaded_here = false;  ///< Set by a drain if the value is the result of a load of this node.
-  /// The value stands for an erase too, which the drain has omitted. A neighbour may have to send that erase early.
-  bool follows_erase = false;
 };
 
 /// Returns the record that a slot holds, in the form that merges compare.

@@ -211,7 +211,6 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
                 .arrived_after = CoarseMs{arrival.at - meta.stamp.hlc.ms()}};
   };
   const BlockRef replaced = BlockRef::share(listener != nullptr ? known.block() : nullptr);
-  if (arrival.follows_erase) log_.push(key.place, meta.stamp.hlc, origin, Streams::nobody, true);
   if (!block) [[unlikely]] {
     put_stub(write(), meta.hash, known, arrival.streams);
     if (listener != nullptr) report_write(key, write(), nullptr, replaced.get());

@@ -167,7 +167,6 @@ class Shard {
     Absence absence = Absence::never_came;  ///< Why the value is missing, if the write has no block.
     Streams streams = Streams::nobody;
     bool is_from_afar = false;  ///< The write comes from another region, and this node did not request it.
-    bool follows_erase = false;
   };
   /// Replaces `known`, the result of `find`, with the write `meta`. Stores a stub if `block` is empty.
   /// Returns the block, which the shard now owns.

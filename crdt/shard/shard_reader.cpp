@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <unordered_set>
 #include <utility>
 
 namespace geolru::crdt {
@@ -206,7 +205,6 @@ Drained drain(const Shard& shard, std::size_t number, RingCursor& cursor, Change
   const std::uint64_t end = cursor.end[number];
   if (shard.ring().overran(next)) return Drained::lost;
   SentPlaces sent;
-  std::unordered_set<Place> erased;  // The keys with a bulk value whose erase this call has passed.
   for (; next < end; ++next) {
     const ChangeRing::Event event = shard.ring().at(next);
     if (!is_wanted(event.who(), which)) continue;
@@ -224,23 +222,14 @@ Drained drain(const Shard& shard, std::size_t number, RingCursor& cursor, Change
     }
     const Meta held = shard.meta_of(key, known);
     if (may_have_gone_back(event, shard.origins(), held, known.is_stub())) return Drained::lost;
-    if (event.is_erase && which == Changes::own_and_relayed && known.cell &&
-        known.block()->value().size() > Lane::early_value_bytes_max) {
-      if (bytes == 0) return Drained::more;
-      erased.insert(event.where());
-    }
     const bool is_early_erase = lane.is_early && event.is_erase;
     if (!is_early_erase && !is_last_before(shard, known, next, end,
                                            [&](const auto& last) { return is_wanted(last.who(), which); }))
       continue;
     if (bytes == 0) return Drained::more;
     const auto is = [&](Provenance which) { return known.cell && known.block()->provenance() == which; };
-    Outgoing record{held,
-                    BlockRef::share(shard.value_to_send(held, known.block(), now)),
-                    false,
-                    is(Provenance::written),
-                    is(Provenance::loaded),
-                    erased.contains(event.where())};
+    Outgoing record{held, BlockRef::share(shard.value_to_send(held, known.block(), now)), false,
+                    is(Provenance::written), is(Provenance::loaded)};
     const bool is_others =
         held.stamp.origin != shard.origins()[static_cast<std::uint16_t>(event.origin)].origin;
     if (was_sent_early(shard, number, next, known, lane) ||

@@ -121,8 +121,7 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
                                 .at = wall,
                                 .absence = no_space.value_or(absence),
                                 .streams = streams,
-                                .is_from_afar = rules.is_from_afar,
-                                .follows_erase = in.follows_erase});
+                                .is_from_afar = rules.is_from_afar});
       applied = stored.block != nullptr ? Applied::stored : Applied::stubbed;
       if (no_space == Absence::turned_away) ++shard.turned_away;
       if (no_space == Absence::too_large) too_large_.fetch_add(1, std::memory_order_relaxed);

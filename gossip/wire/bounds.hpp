@@ -30,7 +30,6 @@ inline constexpr std::uint8_t flag_value = 2;
 inline constexpr std::uint8_t flag_large = 4;
 inline constexpr std::uint8_t flag_held = 8;
 inline constexpr std::uint8_t flag_attributed = 16;
-inline constexpr std::uint8_t flag_follows_erase = 32;  ///< May be added to the flag of a value.
 
 constexpr bool has_inline_value(std::uint8_t flag) { return flag == flag_value || flag == flag_attributed; }
 

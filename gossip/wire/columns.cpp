@@ -15,10 +15,6 @@ std::uint8_t flags(const crdt::Outgoing& record) {
   return record.block->has_attributes() ? flag_attributed : flag_value;
 }
 
-std::uint8_t mark(const crdt::Outgoing& record) {
-  return record.follows_erase && record.block ? flag_follows_erase : 0;
-}
-
 void fill_times(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes,
                 schema::Records::Builder to, bool is_packed) {
   Of<std::uint64_t> stamps{to.initStamps(static_cast<unsigned>(sizes.count))};
@@ -72,7 +68,7 @@ void fill_content(const std::vector<crdt::Outgoing>& records, const RecordSizes&
   unsigned hash = 0;
   for (const crdt::Outgoing& record : records) {
     const std::uint8_t flagged = flags(record);
-    flag.add(flagged | mark(record));
+    flag.add(flagged);
     if (!has_inline_value(flagged)) {
       hashes.set(hash++, static_cast<std::uint64_t>(record.meta.hash));
       if (flagged == flag_large) large_sizes.add(record.block->value().size());
@@ -93,7 +89,7 @@ RecordSizes::RecordSizes(const std::vector<crdt::Outgoing>& records) : count{rec
   GEOLRU_CHECK(count <= limits::records_per_frame_max);
   for (const crdt::Outgoing& record : records) {
     const std::uint8_t flagged = flags(record);
-    flag.see(flagged | mark(record));
+    flag.see(flagged);
     ttl.see(record.meta.ttl_ms);
     as_ofs += record.meta.as_of != record.meta.stamp.hlc;
     if (origins.empty() || origins.back() != record.meta.stamp.origin)

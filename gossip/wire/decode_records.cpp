@@ -79,11 +79,8 @@ std::size_t read_flags(schema::Records::Reader from, ColumnReader<std::uint8_t> 
   std::size_t values = 0;
   std::vector<crdt::Incoming*> large;
   for (crdt::Incoming& record : to) {
-    const std::uint8_t marked = flags.take();
-    const auto flag = static_cast<std::uint8_t>(marked & ~flag_follows_erase);
-    record.follows_erase = flag != marked;
+    const std::uint8_t flag = flags.take();
     require(flag <= flag_attributed && std::popcount(flag) <= 1, "unknown flags");
-    require(!record.follows_erase || has_inline_value(flag) || flag == flag_large, "unknown flags");
     record.meta.deleted = flag == flag_deleted;
     record.is_held = flag == flag_held;
     record.has_value = has_inline_value(flag);
@@ -115,7 +112,7 @@ void read_content(schema::Records::Reader from, const DecodeRules& rules, std::s
   };
   unsigned hash = 0;
   for (crdt::Incoming& record : to) {
-    const bool has_attributes = (flags.take() & flag_attributed) != 0;
+    const bool has_attributes = flags.take() == flag_attributed;
     if (record.has_value) {
       record.key = cut(key_sizes.take(), limits::key_bytes_max);
       record.value = cut(value_sizes.take(), limits::whole_value_bytes_max);

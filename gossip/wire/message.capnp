@@ -186,7 +186,6 @@ struct Records {
   # Constant. 0: a stub; 1: deleted; 2: has a value; 4: has a large value, which is sent in chunks;
   # 8: a stub of a value that the sender holds and the receiver may hold;
   # 16 (since protocol 6): has a value with attributes, which crdt/attributes.hpp encodes.
-  # Since protocol 10, 32 may be added to 2, 4 or 16: the value has replaced an erase that was not sent.
 
   ttlsMs @4 :List(UInt32);         # Constant. A TTL counts from the record's as-of time.
   origins @5 :List(UInt64);        # The distinct origins of the records, ascending. Never 0.

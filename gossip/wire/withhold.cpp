@@ -16,7 +16,6 @@ struct IsWithheld {
 void make_stubs(std::vector<crdt::Outgoing>& records, IsWithheld is_kept_back) {
   for (crdt::Outgoing& record : records) {
     if (is_kept_back(record)) record.block = {};
-    record.follows_erase = false;
   }
 }
 
@@ -75,9 +74,7 @@ bool is_withheld(const crdt::Block& value, std::uint32_t version) {
 }
 
 bool has_withheld_values(std::span<const crdt::Outgoing> records, std::uint32_t version) {
-  return (version < protocol_version_of_replays &&
-          std::ranges::any_of(records, &crdt::Outgoing::follows_erase)) ||
-         (version < protocol_version_of_hashes && std::ranges::any_of(records, IsWithheld{version}));
+  return version < protocol_version_of_hashes && std::ranges::any_of(records, IsWithheld{version});
 }
 
 std::optional<Message> without_withheld_values(const Message& message, std::uint32_t version) {

@@ -17,7 +17,7 @@ namespace geolru::gossip {
 [[nodiscard]] bool has_withheld_values(std::span<const crdt::Outgoing> records, std::uint32_t version);
 
 /// Returns the message as a node would send it that had evicted every withheld value. Returns nullopt if the
-/// message has no such value. Before protocol 10, a value also loses its `follows_erase`.
+/// message has no such value.
 [[nodiscard]] std::optional<Message> without_withheld_values(const Message& message, std::uint32_t version);
 
 /// Returns the message with every TTL cut to `longest`. A peer rejects longer ones, which exist if a change

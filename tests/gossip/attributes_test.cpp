@@ -168,30 +168,6 @@ TEST_CASE("attributes: a peer of protocol 5 gets no such value by any path", "[a
   }
 }
 
-TEST_CASE("a bulk value stands for the erase that it replaced, but not for a neighbour of protocol 9") {
-  const std::uint32_t version = GENERATE(protocol_version_of_replays - 1, protocol_version_of_replays);
-  Wires wires;
-  auto& node = wires.add(roomy());
-  auto& peer = wires.stranger(node);
-  Hello hello = hello_of(wires, node);
-  hello.version = version;
-  wires.say(peer, hello);
-  wires.say(peer, Digest{.request = Request::catch_up, .role = Role::member});
-  wires.run(10ms);
-  const auto has_mark = [](const Received& message) {
-    const auto* const records = std::get_if<ReceivedRecords>(&message);
-    return records != nullptr && std::ranges::any_of(records->records, &crdt::Incoming::follows_erase);
-  };
-  for (const bool erases : {false, true}) {
-    peer.heard.clear();
-    if (erases) node.store->erase("k", wires.wall(node));
-    set_tagged(wires, node, "k", 1'000);
-    wires.run(10ms);
-    CHECK(heard(peer, has_any_value));
-    CHECK(heard(peer, has_mark) == (erases && version >= protocol_version_of_replays));
-  }
-}
-
 TEST_CASE("attributes: a claim for a peer of protocol 5 loses its record", "[attributes]") {
   const crdt::Outgoing record{{}, crdt::BlockRef{crdt::Block::make("k", "v", false, "\1aaaaa")}};
   const Message withheld =

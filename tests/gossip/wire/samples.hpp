@@ -343,7 +343,7 @@ inline std::vector<crdt::Outgoing> resend(const std::vector<crdt::Incoming>& rec
       block = crdt::BlockRef{crdt::Block::make(record.key, record.value, false, record.attributes)};
     if (record.large_bytes != 0)
       block = crdt::BlockRef{crdt::Block::make({}, std::string(record.large_bytes, 'v'))};
-    records.push_back({record.meta, std::move(block), record.is_held, false, false, record.follows_erase});
+    records.push_back({record.meta, std::move(block), record.is_held});
   }
   return records;
 }
@@ -467,11 +467,10 @@ class Text {
     line("mark");
   }
   void add(const std::vector<crdt::Outgoing>& records) {
-    for (const auto& [meta, block, is_held, is_written_here, is_loaded_here, follows_erase] : records) {
+    for (const auto& [meta, block, is_held, is_written_here, is_loaded_here] : records) {
       line(static_cast<std::uint64_t>(meta.hash), meta.stamp.hlc.raw, n(meta.stamp.origin), meta.as_of.raw,
            meta.ttl_ms, meta.deleted, is_held);
       if (!block) continue;
-      if (follows_erase) line("follows an erase");
       if (crdt::is_large(*block)) {
         line("large", block->value().size());  // which alone is sent
       } else {
