@@ -71,7 +71,7 @@ class RulesCheck {
       callers_.fail("Agreement", 0, "the regions do not catch up with each other");
     recovered_at_ = world_.now();
     are_rows_changing_ = random_.chance(300);  // Further erases would hide the old rows.
-    world_.pass(period + allowance + 3s);
+    world_.pass(2 * period + allowance + 3s);
     is_running_ = false;
     world_.pass(3s);
     check_bystanders();
@@ -282,8 +282,9 @@ class RulesCheck {
 
   void check_bystanders() {
     for (const auto& [key, set_at] : bystanders_) {
-      const bool may_be_swept =
-          was_cut_ && key.starts_with("row") && set_at > struck_at_ - allowance && !is_recovered(set_at);
+      // The second scan of a sweep covers one more period.
+      const bool may_be_swept = was_cut_ && key.starts_with("row") && set_at > struck_at_ - allowance &&
+                                !is_recovered(set_at - period);
       if (!may_be_swept) expect_kept(key, "Bystander");
     }
     // A row that is set more than a period after its erase has no short life.

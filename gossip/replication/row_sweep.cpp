@@ -33,10 +33,17 @@ void RowSweep::on_tick(Now now) {
   for (const crdt::Listed& entry : page.entries) erase_if_suspect(now, entry.key);
   scan_->position = page.next;
   if (page.next != 0) return timers_.schedule_by(Timer::rows, now.steady + Ms{1});
-  if (const std::uint64_t erased = std::exchange(scan_, std::nullopt)->erased; erased != 0) {
-    outbox_.log(now, Severity::info, Topic::rows_swept, std::string_view{}, "erased ", erased,
-                " values of database_keys that were set during a cut; they will be loaded again");
-  }
+  end_scan(now);
+}
+
+void RowSweep::end_scan(Now now) {
+  const Scan scan = *std::exchange(scan_, std::nullopt);
+  if (scan.erased == 0 || !scan.is_first) return;
+  outbox_.log(now, Severity::info, Topic::rows_swept, std::string_view{}, "erased ", scan.erased,
+              " values of database_keys that were set during a cut; they will be loaded again, and so will "
+              "those that were set during this sweep");
+  ended_.push_back(
+      {.since = scan.until, .sweep_at = now.steady + store_.options().key_rules.period, .is_swept = true});
 }
 
 void RowSweep::watch(Now now) {
@@ -116,11 +123,12 @@ bool RowSweep::has_written_while_lost(const Members& members, std::string_view r
 void RowSweep::begin_scan_if_due(Now now) {
   for (; !ended_.empty() && ended_.front().sweep_at <= now.steady; ended_.pop_front()) {
     const Loss& loss = ended_.front();
-    if (!loss.has_this_side_written || news_at_ < loss.noticed_at) continue;
+    if (!loss.is_swept && (!loss.has_this_side_written || news_at_ < loss.noticed_at)) continue;
     scan_ = {.since = scan_ ? std::min(scan_->since, loss.since) : loss.since,
              .until = store_.clock().now(now.wall) - (now.steady - loss.sweep_at),
              .erases_per_tick = std::max<std::size_t>(store_.stats().live / (sweep_time / watch_interval),
-                                                      erases_per_tick_min)};
+                                                      erases_per_tick_min),
+             .is_first = !loss.is_swept || (scan_ && scan_->is_first)};
   }
 }
 

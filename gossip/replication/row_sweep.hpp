@@ -5,6 +5,9 @@
 // A region is *lost* when this node witnesses or inherits its absence (see Absences). One period after this node has
 // caught up with it, a scan erases the values that were set since the loss. That costs loads in all regions,
 // so it is paced, and needs writes on both sides. An outage therefore erases nothing.
+//
+// While that scan runs, the application can compute a value from an old row and set it under another key. So a
+// second scan, one period after the first, erases what was set in the meantime.
 #pragma once
 
 #include <deque>
@@ -35,10 +38,12 @@ class RowSweep : Component {
     // When a member began that was heard of at once. It and later ones have ended an outage, not a cut.
     WallMs restarted_at = WallMs::max();
     SteadyMs sweep_at{};
+    bool is_swept = false;  // Only the values that may be derived from its rows are left.
   };
   struct Scan {
     WallMs since, until;
     std::size_t erases_per_tick = 0;
+    bool is_first = true;
     std::uint64_t position = 0, erased = 0;
   };
   using Members = Peers::Members;
@@ -49,6 +54,7 @@ class RowSweep : Component {
   [[nodiscard]] bool has_written_while_lost(const Members& members, std::string_view region,
                                             const Loss& loss);
   void begin_scan_if_due(Now now);
+  void end_scan(Now now);
   void erase_if_suspect(Now now, std::string_view key);
 
   const ClusterState& cluster_;

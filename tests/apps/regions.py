@@ -12,7 +12,7 @@ HOSTS = ("127.0.1.1", "127.0.2.1")
 LONG_CUT_SECONDS = 5
 # A write that arrives over 3 s late falls under other rules than one from the last moments of a cut.
 CUT_TAILS = (0, LONG_CUT_SECONDS)
-# The sweep after a cut starts one period late, and is brief in such a small store.
+# Each scan of the sweep after a cut starts one period late, and is brief in such a small store.
 SWEEP_SECONDS = 30
 # This exceeds the recipes' period, so a value with a shortened life expires meanwhile.
 HOLD_SECONDS = 6
@@ -72,13 +72,14 @@ def expect(what, seen, wanted):
 def settles(what, look, sites, wanted, within):
     """Waits until `look` returns `wanted` for each region's site, and keeps doing so. Returns a remark."""
     def look_everywhere():
-        time.sleep(0.5)
+        # Requests that overlap the sweep can derive values from the rows that it has yet to erase.
+        time.sleep(0.5 if seen == everywhere else 0)
         return {name: look(site) for name, site in zip(NAMES, sites)}
 
-    everywhere = dict.fromkeys(NAMES, wanted)
+    everywhere, seen = dict.fromkeys(NAMES, wanted), None
     start = time.monotonic()
-    while (seen := look_everywhere()) != everywhere and time.monotonic() < start + within:
-        pass
+    while seen != everywhere and time.monotonic() < start + within:
+        seen = look_everywhere()
     settled = time.monotonic()
     expect(f"after {settled - start:.0f} s, {what}", seen, everywhere)
     while time.monotonic() < settled + HOLD_SECONDS:

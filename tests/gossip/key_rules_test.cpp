@@ -45,6 +45,29 @@ TEST_CASE_METHOD(TwoRegionsWithRows,
   CHECK(near.logged("values of database_keys that were set during a cut"));
 }
 
+TEST_CASE_METHOD(TwoRegionsWithRows, "sweep: a value that is derived from an old row during it is erased too",
+                 "[rules]") {
+  wires.set(near, "row of before", "kept");
+  wires.run(5s);
+  wires.cut(near, far);
+  wires.run(5s);
+  set_rows(1'000);
+  wires.erase(far, "other");
+  wires.run(5s);
+  wires.heal();
+  REQUIRE(wires.run_until([&] { return rows() < 1'000; }, 30s));
+  wires.set(far, "row from one that is not yet erased", "old");
+  REQUIRE(wires.run_until([&] { return rows() <= 2; }, 30s));
+  wires.run(1s);
+  wires.set(far, "row of a request that outlasts the scan", "old");
+  wires.run(3s);
+  wires.set(far, "row of afterwards", "kept");
+  wires.run(30s);
+  CHECK(rows() == 2);
+  CHECK(wires.get(near, "row of before") == "kept");
+  CHECK(wires.get(near, "row of afterwards") == "kept");
+}
+
 TEST_CASE_METHOD(TwoRegionsWithRows,
                  "sweep: a member without a watermark does not make it reach back further", "[rules]") {
   set_rows(10);
