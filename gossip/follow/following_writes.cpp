@@ -59,7 +59,8 @@ void Following::check_listed_times(Now now, Ms listed_offset) {
   // The member read its clock between the request to attach and now. The new estimate assumes the latter.
   const Ms ahead = listed_offset - copies_.wall_offset(), uncertainty = now.steady - attaching_since_;
   if (stats_.links_opened == 0) {
-    if (ahead < Ms::zero() || ahead > uncertainty) listed_.shift_times(-ahead);
+    // A clock that is behind may have stood still after the calls, so later dates could beat later writes.
+    if (ahead > uncertainty) listed_.shift_times(-ahead);
   } else if (ahead > uncertainty + store_.options().max_drift) {
     listed_.drop_values();
   }

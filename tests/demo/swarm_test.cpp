@@ -133,6 +133,12 @@ TEST_CASE("swarm: a former relay passes on no watermark of a writer that now str
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a follower that is frozen before its first link does not date its sets later", "[sim]") {
+  const Outcome outcome = run(Faults::swarm(224716118));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: a confirmation reports a joiner that is cut off, because it admits itself", "[sim]") {
   const Outcome outcome = run(Faults::swarm(GENERATE(646965830ULL, 646966641ULL)));
   INFO(outcome.problem);

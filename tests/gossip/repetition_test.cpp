@@ -133,17 +133,19 @@ TEST_CASE("repetition: a cut-off follower's set beats earlier writes, and loses 
   CHECK(fleet.record_of(fleet.third, "new").expires() > called + 60s - 10ms);
 }
 
-TEST_CASE("repetition: the first member's clock corrects the times from before the first link", "[follow]") {
+TEST_CASE("repetition: writes from before the first link beat no later ones, whatever the clock",
+          "[follow]") {
   Wires wires;
   Wires::Node& member = wires.add(Repeating::of_member());
   Wires::Node& follower = wires.add(joining({&member}, Repeating::of_follower()), Wires::Listens::no);
-  follower.wall_offset = GENERATE(-30s, 30s);
+  const Ms offset = follower.wall_offset = GENERATE(-2s, 30s);
   follower.engine =
       Engine::make(joining({&member}, Repeating::of_follower()).engine, *follower.store, wires.now(follower));
   wires.cut(member, follower);
   wires.run(3s);
   wires.set(member, "earlier", "old");
-  wires.run(10ms);
+  wires.run(10ms +
+            std::max(-offset, 0ms));  // Like a member's, a slow clock loses to the writes within its error.
   std::uint64_t id = 0;
   for (const char* key : {"earlier", "later"}) {
     const CallRequest set{CallId{++id}, {.key = key, .value = "mine", .ttl = 60s}};
