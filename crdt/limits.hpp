@@ -20,7 +20,8 @@ inline constexpr std::size_t shards_max = 64;
 /// A shard with at most this many entries is an exact LRU and evicts expired entries first. A larger one
 /// samples.
 inline constexpr std::size_t entries_exact = 64;
-/// Kept values count as full from this percentage of their room, because eviction holds them just below all of it.
+/// A member reports `kept_full` from this percentage of the kept values' room. With 100, the report would
+/// flicker, because each eviction brings them just below their limit.
 inline constexpr std::size_t kept_full_percent = 99;
 /// Maximum number of distinct origins in one shard.
 inline constexpr std::size_t origins_per_shard_max = 0xfff0;

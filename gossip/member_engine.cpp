@@ -266,8 +266,7 @@ void MemberEngine::on_round(Now now) {
   replication_.replica.apply_early_watermarks(now);
   cluster_.absences.on_round(now, cluster_.stalls);
   cluster_.inflow.on_round(now);
-  cluster_.impairments.on_round(
-      now, cluster_.lifecycle.is_copied() && replication_.catch_up_client.ever_caught_up());
+  cluster_.impairments.on_round(now, replication_.catch_up_client.has_been_copied());
   replication_.replica.keep_uncovered(now);
   const CatchUpClient& client = replication_.catch_up_client;
   replication_.replica.completeness().review(now, client.ever_caught_up() && !client.resync().is_running() &&

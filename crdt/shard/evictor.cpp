@@ -18,7 +18,7 @@ constexpr std::uint32_t protection_max = 4 * arrivals_per_regret;
 constexpr std::size_t spare_sample_size = 64;
 constexpr std::size_t spare_min = 4;
 constexpr std::size_t spare_groups_max = 256;
-/// One sample decides for this fraction of a shard's entries, which is less than the margin above.
+/// A sample's result is reused for one offer in this many entries. So few values cannot use up the 4 in 64.
 constexpr std::size_t spare_verdict_share = 128;
 
 }  // namespace

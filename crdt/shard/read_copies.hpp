@@ -40,8 +40,8 @@ class ReadCopies {
   [[nodiscard]] std::uint32_t last_reported_tick() const { return (began_ - 2) & ticks::mask; }
 
  private:
-  /// A pass is due only after this many bytes were added for each kept entry, because skipping one takes time too.
-  /// In a full store, replacing an eighth of the other entries adds more, so no pass is late.
+  /// A pass has to step over the kept entries, so it waits until this many bytes were added for each of them.
+  /// That delays no pass of a full store, where an eighth of the other entries weighs more.
   static constexpr std::size_t added_per_skipped = 4;
 
   [[nodiscard]] bool is_due(std::size_t size, std::size_t skipped) const {

@@ -52,9 +52,9 @@ inline constexpr Ms stops_apart{50};
 inline constexpr Backoff refusal_retry{Ms{100}, Ms{12'800}};
 inline constexpr Backoff request_retry{Ms{200}, Ms{51'200}};  ///< Pause after a failed catch-up or resync.
 /// Longest time that a node postpones a neighbour's large catch-up because another peer is already sending one.
+inline constexpr Ms defer_max{10'000};
 /// A member that copies from a neighbour is no relay for this long after each of its notices.
 inline constexpr Ms declined_for{2'000};
-inline constexpr Ms defer_max{10'000};
 inline constexpr Ms cut_off_wait{2'000};  ///< Wait for the sender of a broken catch-up to reconnect.
 /// Bounds on how long an interrupted resync waits for its peer to reconnect before it is abandoned.
 inline constexpr Ms resync_kept{10'000}, resync_kept_most{60'000};

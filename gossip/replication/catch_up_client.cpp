@@ -46,7 +46,7 @@ void CatchUpClient::on_records(Now now, const Link& link) {
 }
 
 void CatchUpClient::on_scanned(Now now, const Link& link, unsigned percent) {
-  if (has_first_copy() || has_other_source(now, link)) return;
+  if (has_been_copied() || has_other_source(now, link)) return;
   // Another source begins again, and the estimate with it.
   const bool has_restarted = percent < std::exchange(stats_.copy_percent, std::min(percent, 99U));
   if (!copying_ || has_restarted)
@@ -343,7 +343,7 @@ bool CatchUpClient::lacks_much(const Link& link) const {
 /// Returns true while this node lacks its first copy, and a neighbour that has joined is sending it or is about to.
 /// The copy must have advanced `within` this time.
 bool CatchUpClient::copies_from_neighbour(Now now, Ms within) const {
-  if (has_first_copy()) return false;
+  if (has_been_copied()) return false;
   return links_.any_established([&](const Link& link) {
     const SteadyMs advanced_at = std::max(requests_[link].advanced_at, link.session.opened_at());
     return is_live_neighbour(now, link) && !link.roles.is_joining() && !link.peer().address.empty() &&

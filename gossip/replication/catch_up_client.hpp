@@ -37,6 +37,8 @@ class CatchUpClient : Component {
   void request_again(Now now, Link& link);
   /// Returns true once any catch-up has completed since the store was last emptied.
   [[nodiscard]] bool ever_caught_up() const { return ever_caught_up_; }
+  /// Returns true once the first copy is complete. A member that began alone has had none.
+  [[nodiscard]] bool has_been_copied() const { return ever_caught_up_ && cluster_.lifecycle.is_copied(); }
   /// Returns true once a catch-up has completed from a peer other than a joining neighbour.
   [[nodiscard]] bool has_met_source() const { return has_met_source_; }
   /// Returns true once a catch-up has completed from a neighbour that had joined.
@@ -134,7 +136,6 @@ class CatchUpClient : Component {
   [[nodiscard]] Ms patience_with(Now now, const Link& forgetful) const;
   [[nodiscard]] bool expects_neighbour(Now now, const Link& peer) const;
   [[nodiscard]] bool lacks_much(const Link& link) const;
-  [[nodiscard]] bool has_first_copy() const { return ever_caught_up_ && cluster_.lifecycle.is_copied(); }
   [[nodiscard]] bool copies_from_neighbour(Now now, Ms within) const;
   [[nodiscard]] bool prefers_neighbour(Now now, const Link& link) const;
   [[nodiscard]] Ms stall_max(Now now, const Link& link) const;
