@@ -209,9 +209,13 @@ void MemberEngine::receive(Now now, LinkId from, std::span<const std::byte> payl
     incarnation_.new_incarnation(now, "somebody else writes as this origin", Incarnation::Keep::everything);
   sessions_.settle(now);
   settle(now);
-  // The values of a first copy are not new to the region, so they displace nothing at their owners. A turn may
-  // bring many messages, so each pays only for about as many new keys as it could hold.
-  if (cluster_.lifecycle.is_copied()) read_reports_.send_if_due(payload.size() / 8 + 1);
+  // A turn may bring many messages, so each pays only for as many new keys as it could hold.
+  report_reads(now, payload.size() / sizeof(crdt::KeyHash) + 1);
+}
+
+/// The values of a first copy are not new to the region, so they displace nothing at their owners.
+void MemberEngine::report_reads(Now now, std::size_t slots) {
+  if (!cluster_.lifecycle.awaits_copy(now)) read_reports_.send_if_due(slots);
 }
 
 // -- Timers ------------------------------------------------------------------------------------------
@@ -254,7 +258,7 @@ void MemberEngine::wake(Now now) {
     r.spare_sender.pump(now);
     deciding_.settle(now);
   }
-  if (cluster_.lifecycle.is_copied()) read_reports_.send_if_due();
+  report_reads(now, limits::slots_per_turn_max);
   r.backlog.release_streamed(now);
   sessions_.finish_leaving(now);
 }

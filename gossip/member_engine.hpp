@@ -91,6 +91,7 @@ class MemberEngine final : public Engine, Component {
   void receive_from_follower(Now now, LinkId from, std::span<const std::byte> payload);
   void settle(Now now);
   void on_round(Now now);
+  void report_reads(Now now, std::size_t slots);
   void on_gossip_round(Now now);
 
   ClusterState cluster_;

@@ -17,7 +17,7 @@ class ReadReports : Component {
 
   /// Called after each message and wake-up. Cheap unless a report is due. Examines about `slots` entries, and
   /// leaves the others to a timer.
-  void send_if_due(std::size_t slots = limits::slots_per_turn_max);
+  void send_if_due(std::size_t slots);
   void on_report(Now now, const Link& link, const ReadReport& reads);
   /// Marks the keys that a follower has read from its own store as recently used, here and at their owners.
   void on_follower_hits(Now now, const std::vector<crdt::KeyHash>& hits);
