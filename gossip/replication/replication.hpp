@@ -21,7 +21,7 @@ struct Replication {
         restoration{context, now, cluster},
         digests{context, cluster, replica, restoration},
         transfers{context, replica, std::move(on_transfer_over)},
-        sender{context, cluster, digests, replica, transfers},
+        sender{context, cluster, digests, replica, transfers, restoration},
         backlog{context, now, cluster, digests, sender},
         catch_up_client{context, digests, replica, cluster, sender, restoration},
         invitations{context, cluster, digests, catch_up_client},

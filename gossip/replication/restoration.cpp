@@ -241,6 +241,13 @@ void Restoration::merge_runs(const Testimony& testimony) {
   included_ = std::move(included);
 }
 
+bool Restoration::may_release_for(const Link& link) const {
+  if (!withholds() || unconfirmed_->has_caught_up || is_unconfirmed(link) || restored().included.empty())
+    return false;
+  const Origin run = restored().included.front();
+  return link.progress.watermarks().find(run) < store_.newest(run);
+}
+
 bool Restoration::take_news_for(const Link& link) {
   return is_unconfirmed(link) && std::exchange(peers_[link].told, revision_) != revision_;
 }

@@ -64,6 +64,8 @@ class Restoration : Component {
   void on_caught_up(Now now, const Heard& heard);
 
   [[nodiscard]] bool is_unconfirmed(const Link& link) const { return peers_[link].is_unconfirmed; }
+  /// Returns true if the peer lacks writes of this node's last run, which its first catch-up may yet release.
+  [[nodiscard]] bool may_release_for(const Link& link) const;
   /// Returns true if the peer is unconfirmed, and has not been told that this node's testimony has changed.
   /// The caller must then send it a digest.
   [[nodiscard]] bool take_news_for(const Link& link);

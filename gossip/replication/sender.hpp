@@ -24,13 +24,14 @@ namespace geolru::gossip {
 class Sender : Component {
  public:
   Sender(Context& context, ClusterState& cluster, Digests& digests, Replica& replica,
-         const Transfers& transfers)
+         const Transfers& transfers, const Restoration& restoration)
       : Component{context},
         cluster_{cluster},
         digests_{digests},
         replica_{replica},
         watermarks_{cluster.watermarks},
         transfers_{transfers},
+        restoration_{restoration},
         proxy_{context, cluster} {}
 
   // -- Changes ---------------------------------------------------------------------------------------
@@ -193,6 +194,7 @@ class Sender : Component {
   Replica& replica_;
   Watermarks& watermarks_;
   const Transfers& transfers_;
+  const Restoration& restoration_;
   ProxyReplays proxy_;
   std::map<Hlc, crdt::KeyHash> large_;
   Round round_;

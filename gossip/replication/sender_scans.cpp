@@ -6,6 +6,11 @@
 #include "gossip/replication/sender.hpp"
 
 namespace geolru::gossip {
+namespace {
+
+constexpr Ms release_poll{10};
+
+}  // namespace
 
 void Sender::abandon_scan(Link& link) {
   if (link.streams.out() != Link::Out::scanning) return;
@@ -129,6 +134,11 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
 /// All scans share one budget of slots per turn of the event loop, and the oldest link uses it first. If all
 /// scans advanced evenly, each would take so long that the ring buffers of changes could overflow meanwhile.
 bool Sender::may_scan(Now now, Link& link) {
+  // A withheld value would go as a stub, and this node may be the only one that has it.
+  if (now.steady - scans_[link].began_at < timing::catch_up_stall && restoration_.may_release_for(link)) {
+    timers_.schedule_by(Timer::pump, now.steady + release_poll);
+    return false;
+  }
   // A scan may visit millions of slots without sending anything, so a timer continues it.
   if (scan_looks_ >= limits::slots_per_turn_max) timers_.now(Timer::pump);
   return scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&

@@ -139,6 +139,13 @@ TEST_CASE("swarm: a follower that is frozen before its first link does not date 
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a member that was stopped during a cut delivers its unsent values from its snapshot",
+          "[sim]") {
+  const Outcome outcome = run(Faults::swarm(224716523));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: a confirmation reports a joiner that is cut off, because it admits itself", "[sim]") {
   const Outcome outcome = run(Faults::swarm(GENERATE(646965830ULL, 646966641ULL)));
   INFO(outcome.problem);
