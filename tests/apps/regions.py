@@ -73,13 +73,13 @@ def settles(what, look, sites, wanted, within):
     """Waits until `look` returns `wanted` for each region's site, and keeps doing so. Returns a remark."""
     def look_everywhere():
         # Requests that overlap the sweep can derive values from the rows that it has yet to erase.
-        time.sleep(0.5 if seen == everywhere else 0)
+        time.sleep(0.5 if seen in (None, everywhere) else 0)
         return {name: look(site) for name, site in zip(NAMES, sites)}
 
     everywhere, seen = dict.fromkeys(NAMES, wanted), None
     start = time.monotonic()
-    while seen != everywhere and time.monotonic() < start + within:
-        seen = look_everywhere()
+    while (seen := look_everywhere()) != everywhere and time.monotonic() < start + within:
+        pass
     settled = time.monotonic()
     expect(f"after {settled - start:.0f} s, {what}", seen, everywhere)
     while time.monotonic() < settled + HOLD_SECONDS:
