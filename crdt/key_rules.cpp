@@ -43,7 +43,18 @@ bool KeyRules::add(const std::string& prefix, KeyRule rule) {
   }
   items_.emplace_back(prefix, rule);
   (rule == KeyRule::none ? keeps_any_ : has_rules_) = true;
+  index_heads();
   return true;
+}
+
+void KeyRules::index_heads() {
+  std::size_t shortest = sizeof(Head);
+  for (const auto& [prefix, row] : rows_) shortest = std::min(shortest, prefix.size());
+  head_mask_ = 0;
+  std::memset(&head_mask_, 0xff, shortest);
+  has_head_ = {};
+  for (const auto& [prefix, row] : rows_)
+    has_head_[slot_of((prefix + std::string(sizeof(Head), 0)).data())] = true;
 }
 
 /// The library's own counters and dogpile's locks have no rule, even if a list names all keys.
@@ -55,7 +66,7 @@ KeyRule KeyRules::of(std::string_view key) const {
 
 /// The longest match is also a prefix of the last item that is not above the key. So each round either finds
 /// it, or shortens the key to what the two have in common.
-const KeyRules::Row* KeyRules::find(std::string_view key) const {
+const KeyRules::Row* KeyRules::search(std::string_view key) const {
   key = name_for_users(key);
   for (auto each = rows_.upper_bound(key); each != rows_.begin(); each = rows_.upper_bound(key)) {
     const auto& [prefix, row] = *--each;

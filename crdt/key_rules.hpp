@@ -5,6 +5,8 @@
 // key competes as of an earlier time. Only the writer applies these rules, and merges know nothing of them.
 #pragma once
 
+#include <array>
+#include <cstring>
 #include <map>
 #include <string>
 #include <utility>
@@ -52,7 +54,11 @@ class KeyRules {
   [[nodiscard]] const std::map<std::string, Row, std::less<>>& rows() const { return rows_; }
 
   /// Returns the row of the longest prefix that matches, or null.
-  [[nodiscard]] const Row* find(std::string_view key) const;
+  [[nodiscard]] const Row* find(std::string_view key) const { return may_match(key) ? search(key) : nullptr; }
+  /// Returns false for most keys that no prefix matches, in a few instructions.
+  [[nodiscard]] bool may_match(std::string_view key) const {
+    return key.size() < sizeof(Head) || key.front() == cell_prefix.front() || has_head_[slot_of(key.data())];
+  }
   [[nodiscard]] KeyRule of(std::string_view key) const;
   [[nodiscard]] bool keeps(std::string_view key) const {
     const Row* const row = keeps_any_ ? find(key) : nullptr;
@@ -67,6 +73,18 @@ class KeyRules {
   [[nodiscard]] Ms memory() const { return empty() ? Ms{0} : std::max(period, logout_final_for); }
 
  private:
+  /// The first bytes of a key, as many as the shortest prefix has.
+  using Head = std::uint64_t;
+  [[nodiscard]] std::size_t slot_of(const char* key) const {
+    Head head = 0;
+    std::memcpy(&head, key, sizeof head);
+    return (head & head_mask_) * 0x9e3779b97f4a7c15 >> 56;
+  }
+  [[nodiscard]] const Row* search(std::string_view key) const;
+  void index_heads();
+
+  Head head_mask_ = 0;
+  std::array<bool, 256> has_head_{};  // By the hash of a prefix's head.
   std::vector<Item> items_;
   std::map<std::string, Row, std::less<>> rows_;
   bool has_rules_ = false, keeps_any_ = false;

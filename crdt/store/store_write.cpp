@@ -10,7 +10,7 @@ namespace geolru::crdt {
 /// the steps for attributes, loads, erases and conditions, and keeps most of the write in registers.
 [[gnu::flatten, gnu::noinline]] Written StoreCore::write_value(const LookupKey& key, std::string_view value,
                                                                Ms ttl, WallMs wall) {
-  if (!options_.key_rules.empty() && has_rule(key.key)) [[unlikely]]
+  if (!options_.key_rules.empty() && options_.key_rules.may_match(key.key) && has_rule(key.key)) [[unlikely]]
     return write_by_rule(key.key, value, ttl, wall);
   return write(key, make_block(key, value, false), false, ttl, wall);
 }
