@@ -80,6 +80,8 @@ class Engine {
   /// transferred. Such a fetch does not time out while chunks keep arriving. The outdated value is never
   /// stored, so giving up would waste the transfer, and the next reader would have to start again.
   [[nodiscard]] virtual bool is_chasing(Now, crdt::KeyHash) const { return false; }
+  /// Returns true if a fetch with `expects_confirmed` would end at once, because the key is known to be absent.
+  [[nodiscard]] virtual bool knows_absent(Now, crdt::KeyHash) { return false; }
   /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
   /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`.
   /// With `reports_taken`, an earlier Claimed output tells if the caller would wait for another node's

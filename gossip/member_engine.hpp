@@ -37,6 +37,9 @@ class MemberEngine final : public Engine, Component {
 
   void fetch(Now now, std::span<const FetchRequest> requests) override { fetcher_.fetch(now, requests); }
   bool is_chasing(Now now, crdt::KeyHash hash) const override { return fetcher_.is_chasing(now, hash); }
+  bool knows_absent(Now now, crdt::KeyHash hash) override {
+    return fetcher_.locate(now, hash) == Whereabouts::absent;
+  }
   void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) override;
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result) override;
   std::optional<Decision> decide(Now now, const CallRequest& request) override {

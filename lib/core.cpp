@@ -75,6 +75,17 @@ gossip::FetchRequest Core::fetch_request(const Miss& miss, bool loads) {
               (confirms_writes || miss.options.expects_confirmed) && !loads && !miss.options.rewrites};
 }
 
+bool Core::knows_absent(const Miss& miss) {
+  if (!(confirms_writes || miss.options.expects_confirmed) || miss.options.rewrites || role().has_member())
+    return false;
+  bool is_absent = false;
+  const auto ask = [&, hash = store.hash(miss.key)](gossip::Engine& engine, gossip::Now now) {
+    is_absent = engine.knows_absent(now, hash);
+  };
+  port.with_engine(std::cref(ask));
+  return is_absent;
+}
+
 std::optional<Refreshes::Attempt> Core::try_verify(std::string_view key, double share,
                                                    const crdt::Block* found) {
   if (share == 0 || is_closed()) return std::nullopt;

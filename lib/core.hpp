@@ -76,6 +76,8 @@ class Core {
 
   /// Returns a request with a new id. `loads` is true if the caller runs a loader unless the value is found.
   [[nodiscard]] gossip::FetchRequest fetch_request(const Miss& miss, bool loads);
+  /// Returns true if an ordinary fetch need not wait for the network thread, which would only answer "absent".
+  [[nodiscard]] bool knows_absent(const Miss& miss);
   /// Counts the time since a call began to wait for other nodes.
   void note_wait(std::chrono::microseconds since) {
     waited_us += static_cast<std::uint64_t>((port.uptime() - since).count());

@@ -294,7 +294,8 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
 void AsyncCalls::fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values,
                        FetchManyCallback done, std::optional<crdt::Ms> insists_for) {
   std::erase_if(misses, [&](const Miss& miss) {
-    return !core_.role().is_worth_fetching(miss, insists_for.has_value());
+    return !core_.role().is_worth_fetching(miss, insists_for.has_value()) ||
+           (!insists_for && core_.knows_absent(miss));
   });
   if (misses.empty()) return deliver(done, std::move(values));
   callbacks_->start_here(std::make_shared<AsyncFetch>(*this, std::move(misses), std::move(values),

@@ -27,7 +27,8 @@ Fetching::Fetching(Core& core, std::span<const Miss> misses, Then then, Waker& w
 void Fetching::begin_round(std::span<const Miss> misses) {
   std::vector<gossip::FetchRequest> wanted;
   for (const Miss& miss : misses) {
-    const bool asks = core_.role().is_worth_fetching(miss, then_ == Then::insists);
+    const bool asks = core_.role().is_worth_fetching(miss, then_ == Then::insists) &&
+                      (then_ != Then::returns || !core_.knows_absent(miss));
     miss.set_unreachable(asks);
     if (!asks) continue;
     gossip::FetchRequest& request = wanted.emplace_back(core_.fetch_request(miss, then_ == Then::loads));
