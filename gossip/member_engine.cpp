@@ -253,6 +253,7 @@ void MemberEngine::wake(Now now) {
   if (is_due(Timer::protection)) r.handover_receiver.protect_some(now);
   if (is_due(Timer::rows)) row_sweep_.on_tick(now);
   settle(now);
+  deciding_.waiters().begin_round(now);
   r.sender.pump_all(now);
   if (is_due(Timer::spares)) {
     r.spare_sender.pump(now);
@@ -279,6 +280,7 @@ void MemberEngine::on_round(Now now) {
   store_.set_applied_before(cluster_.freshness.applied_before(now));
   replication_.backlog.update_acknowledged(now);
   cluster_.roster.spread_news();
+  cluster_.ownership.update_fullness();
   replication_.sender.begin_round(now, false);
   replication_.receiver.on_tick(now);
   replication_.transfers.on_tick(now);
@@ -328,7 +330,8 @@ void MemberEngine::on_gossip_round(Now now) {
 }
 
 SteadyMs MemberEngine::deadline() const {
-  if (outbox_.has_for_followers() || store_.follower_rows().has_notices()) return SteadyMs{};
+  if (outbox_.has_for_followers() || store_.follower_rows().has_notices() || deciding_.waiters().has_round())
+    return SteadyMs{};
   // The round timer mainly serves links, so it does not wake a node that has none.
   const SteadyMs next = links_.empty() ? timers_.next_but(Timer::round) : timers_.next();
   const SteadyMs dial = cluster_.lifecycle.is_closing() ? SteadyMs::max() : cluster_.dialer.deadline();

@@ -11,7 +11,6 @@ void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
   answer = answer || cluster_.lifecycle.is_leaving();
   // The clock ticks before the ring heads are read, so the heads include every write with an earlier stamp.
   round_.at = store_.clock().tick(now.wall);
-  cluster_.ownership.update_fullness();
   round_.watermarks = relayed_watermarks(now);
   store_.read_heads(round_.heads);
   round_.changes = std::accumulate(round_.heads.begin(), round_.heads.end(), std::uint64_t{0});

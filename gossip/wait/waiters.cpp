@@ -152,7 +152,6 @@ void Waiters::update(Now now) {
     ++each;
   }
   timers_.set(Timer::waiters, next);
-  begin_round(now);
 }
 
 /// Ends the completed waits at the front of `queue`. From `review_at` on, also ends any overdue waits.

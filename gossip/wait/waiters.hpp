@@ -54,9 +54,14 @@ class Waiters : Component {
   void on_peer_leaving(Now now, const Link& link);
 
   void schedule() { is_due_ = true; }
-  /// Ends the waits that are complete or overdue, and requests heartbeats for the others when it is time to.
+  /// Ends the waits that are complete or overdue, and notes the heartbeats that the others need.
   /// The engine calls this after each event that it handles.
   void update(Now now);
+  [[nodiscard]] bool has_round() const {
+    return round_.of_all || round_.has_answers || !round_.of_neighbours.is_zero();
+  }
+  /// Sends and requests those heartbeats. The engine calls this when it wakes, so all events of a turn share it.
+  void begin_round(Now now);
 
   [[nodiscard]] Acknowledged acknowledged(const Stamp& write) const;
   [[nodiscard]] std::string_view check() const {
@@ -99,7 +104,7 @@ class Waiters : Component {
     Hlc acknowledged;  // The result of received_by(), as of the peer's last heartbeat.
     Stamps reported;   // The peer's report of how far each member has acknowledged the peer's writes.
   };
-  /// The heartbeats that the queues have asked for during one update.
+  /// The heartbeats that the queues have asked for since the last round.
   struct Round {
     Hlc of_neighbours;  // Asks each neighbour that has not acknowledged this stamp for a heartbeat.
     bool of_all = false, has_answers = false;
@@ -118,7 +123,6 @@ class Waiters : Component {
   void request_watermark(const Stamp& write);
   void send_watermark(const Link& link);
   void send(Link& link, const Message& message);
-  void begin_round(Now now);
 
   const ClusterState& cluster_;
   Replication& replication_;

@@ -56,12 +56,13 @@ void Waiters::send_watermark(const Link& link) {
 }
 
 void Waiters::begin_round(Now now) {
+  if (!has_round()) return;
   const Round round = std::exchange(round_, {});
   Sender& sender = replication_.sender;
   if (round.of_all || round.has_answers) sender.begin_round(now, round.of_all);
   if (!round.of_all && !round.of_neighbours.is_zero())
     sender.begin_round(now, true, Sender::Audience::neighbours, round.of_neighbours);
-  if (round.of_all || round.has_answers || !round.of_neighbours.is_zero()) sender.pump_all(now);
+  sender.pump_all(now);
 }
 
 void Waiters::on_message(Now now, Link& link, const Confirmation& message) {
