@@ -15,7 +15,7 @@ constexpr std::size_t carried_bytes_max = 1'024;
 /// limit is needed because each new write of the key can cause another fetch.
 constexpr unsigned free_fetches_max = 3;
 
-/// Returns the large value that a decider's answer leaves out because this node already has it. That is the
+/// Returns the value that a decider's answer leaves out because this node already has it. That is the
 /// value that the call wrote, or else `copy`, the value that the caller read.
 std::string_view omitted_value(const crdt::Operation& operation, const crdt::BlockRef& copy,
                                Outcome outcome) {
@@ -81,6 +81,8 @@ void Calls::send(Now now, Table::iterator entry, Link& link) {
   std::optional<crdt::Outgoing> record = own_record(now, call);
   const bool holds_large = record && record->block && crdt::is_large(*record->block);
   const bool sends_large = request.operation.value.size() > limits::whole_value_bytes_max;
+  if (record && record->block && request.operation.action == crdt::Operation::Action::expire)
+    call.copy = record->block;  // The answer may omit this value.
   if (holds_large && speaks_large_calls(link)) {
     call.copy = record->block;
   } else if (record && record->block && !call.carries_value &&
@@ -138,7 +140,8 @@ void Calls::on_answer(Now now, Link& link, const ReceivedDecideAnswer& received)
   for (crdt::Incoming record : received.records) {
     if (record.meta.hash != call.hash) return;
     const std::string_view omitted = omitted_value(operation, call.copy, answer.outcome);
-    if (record.large_bytes != 0 && record.large_bytes == omitted.size())
+    if (!omitted.empty() &&
+        (record.is_held ? answer.outcome == Outcome::written : record.large_bytes == omitted.size()))
       record = {.meta = record.meta,
                 .has_value = true,
                 .key = operation.key,

@@ -56,6 +56,7 @@ void Decider::on_request(Now now, Link& link, const ReceivedDecideRequest& recei
       transfers_.await_value(now, link, record, {.is_missed = true});
       transfers_.note_miss(hash);
     }
+    if (record.has_value || record.is_held) request.known = record.meta.stamp;
     // A full store may have evicted the value again.
     if (record.has_value && held && !held->block && record.meta.as_of > replica_.unsafe_for(link))
       request.copy = crdt::copy_entry(record);
@@ -82,7 +83,7 @@ void Decider::submit(Now now, const Request& request, const crdt::Operation& ope
   }
   if (step.patience && (is_reserved || reservations_.size() < limits::atomic_calls_max))
     return reserve(now, reservations_[hash], request.asker, std::move(step));
-  answer(request.asker, std::move(step.decision));
+  answer(request.asker, std::move(step.decision), step.omits_value);
   if (is_reserved) pass_on(now, reservation);
 }
 
@@ -151,6 +152,12 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
   // Nothing is written until a large value is complete. The first part tests the condition, to fail early.
   const bool is_partial = upload.size() < request.large_bytes;
   if (is_partial) operation.action = crdt::Operation::Action::keep;
+  const bool expires = operation.action == crdt::Operation::Action::expire && link != nullptr;
+  const std::optional<crdt::Outgoing> before =
+      expires ? store_.peek(store_.hash(operation.key)) : std::nullopt;
+  const std::string_view known = before && before->block && before->meta.stamp == request.known
+                                     ? before->block->value()
+                                     : operation.value;
   Decision result{.outcome = Outcome::kept};
   const crdt::OnBehalf on_behalf{!request.asker.is_local() || Outbox::is_for_follower(request.asker.id)};
   if (!is_partial || request.offset == 0) result = store_.execute(operation, how, now.wall);
@@ -165,6 +172,8 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
         reservation_time + Ms{(entry ? entry->value().size() : request.large_bytes) / bytes_per_reserved_ms};
   if (outcome == Outcome::more) step.upload = std::move(upload);
   if (outcome == Outcome::written) {
+    step.omits_value = link != nullptr && link->peer().version >= protocol_version_of_short_answers &&
+                       entry && !crdt::is_large(*entry) && !known.empty() && entry->value() == known;
     election_.on_decided(step.decision.stamp.hlc);
     fetcher_.on_written(now, step.decision.meta->hash);
     if (!links_.empty()) timers_.now(Timer::pump);
@@ -221,7 +230,7 @@ void Decider::pass_on(Now now, Reservations::iterator reservation) {
     Step step =
         still_decides ? execute(now, next.request, next.operation.view()) : Step{{.outcome = Outcome::moved}};
     if (step.patience) return reserve(now, reservation->second, next.request.asker, std::move(step));
-    answer(next.request.asker, std::move(step.decision));
+    answer(next.request.asker, std::move(step.decision), step.omits_value);
   }
   reservations_.erase(reservation);
 }
@@ -250,7 +259,7 @@ void Decider::on_tick(Now now) {
   }
 }
 
-void Decider::answer(const Asker& asker, Decision decision) {
+void Decider::answer(const Asker& asker, Decision decision, bool omits_value) {
   decision.id = asker.id;
   if (asker.is_local()) return answers_.push_back(std::move(decision));
   Link* const link = links_.find(asker.link);
@@ -259,8 +268,10 @@ void Decider::answer(const Asker& asker, Decision decision) {
   DecideAnswer message{.id = asker.id, .outcome = decision.outcome, .is_confirming = decision.is_confirming};
   // The stub of an entry that is merely stale here would keep its value from the caller's store.
   if (decision.meta && (decision.entry || decision.meta->deleted || decision.outcome == Outcome::lacks))
-    message.records.push_back({*decision.meta, decision.entry});
-  if (decision.entry && crdt::is_large(*decision.entry))
+    message.records.push_back({.meta = *decision.meta,
+                               .block = omits_value ? crdt::BlockRef{} : decision.entry,
+                               .is_held = omits_value});
+  if (decision.entry && (omits_value || crdt::is_large(*decision.entry)))
     message.attributes = decision.entry->attributes().bytes();
   if (decision.taken && !crdt::is_large(*decision.taken)) message.taken = decision.taken->value();
   outbox_.send_or_defer(*link, message);

@@ -44,6 +44,7 @@ class Decider : Component {
     crdt::BlockRef copy = {};             ///< The key's value, for use if the store has only its stub.
     SteadyMs deadline = SteadyMs::max();  ///< After this time, the caller may have timed out.
     Stamp held = {};                      ///< The stamp of the large value that the caller already has.
+    Stamp known = {};                     ///< The stamp of the small value that the caller already has.
     /// For a large value that is sent in parts: its total size (otherwise 0), and the offset of this part.
     std::uint32_t large_bytes = 0, offset = 0;
   };
@@ -90,6 +91,7 @@ class Decider : Component {
     // If set, the key is reserved this long for the caller's next request.
     std::optional<Ms> patience = std::nullopt;
     std::string upload = {};
+    bool omits_value = false;  // The caller has the value that the key now has.
   };
   using Reservations = std::map<crdt::KeyHash, Reservation>;
 
@@ -102,7 +104,7 @@ class Decider : Component {
   void enqueue(Now now, Reservation& reservation, const Request& request, const crdt::Operation& operation);
   void reserve(Now now, Reservation& reservation, const Asker& holder, Step step);
   void pass_on(Now now, Reservations::iterator reservation);
-  void answer(const Asker& asker, Decision decision);
+  void answer(const Asker& asker, Decision decision, bool omits_value = false);
 
   Replica& replica_;
   Transfers& transfers_;

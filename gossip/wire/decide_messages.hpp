@@ -95,11 +95,12 @@ struct BasicDecideAnswer {
   CallId id{};
   Outcome outcome = Outcome::moved;
   bool is_confirming = false;  ///< A Confirmation with the same id follows.
-  /// At most one: the decider's record of the key. It has a value exactly if the key is present.
+  /// At most one: the decider's record of the key. It has a value exactly if the key is present, unless it
+  /// `is_held`: the call has then written the value, or has changed only the expiry of the caller's value.
   std::vector<Record> records = {};
   /// The value that the operation removed, if it was an erase. Omitted if the value is large.
   std::optional<std::string_view> taken = std::nullopt;
-  /// The attributes of a large value. The answer omits the value itself, because the caller already has it.
+  /// The attributes of a large or held value, which the answer omits because the caller already has it.
   std::string_view attributes = {};
 };
 using DecideAnswer = BasicDecideAnswer<crdt::Outgoing>;

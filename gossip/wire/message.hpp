@@ -78,6 +78,8 @@ inline constexpr std::uint32_t protocol_version_of_zones = 9;
 /// The first protocol version with Digest::replays, `cancels` and `wanted`, and in which a value always fills
 /// the stub that has overtaken it.
 inline constexpr std::uint32_t protocol_version_of_replays = 10;
+/// From this version on, a decider's answer may omit a small value that the caller has.
+inline constexpr std::uint32_t protocol_version_of_short_answers = 10;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
