@@ -10,6 +10,10 @@
 
 namespace geolru {
 
+void Cache::host_callbacks(std::function<void()> ring) { impl().async.callbacks().host(std::move(ring)); }
+
+void Cache::run_callbacks() { impl().async.callbacks().run_due(); }
+
 void Cache::fetch_async(std::string_view key, FetchCallback done) { fetch_async(key, std::move(done), {}); }
 
 void Cache::fetch_async(std::string_view key, FetchCallback done, FetchOptions options) {

@@ -1,4 +1,5 @@
-// server/mailbox.hpp – passes tasks from other threads to the event loop. Thread-safe.
+// server/mailbox.hpp – passes tasks from other threads to the event loop. Thread-safe, except for the
+// loop's own tasks.
 #pragma once
 
 #include <functional>
@@ -25,6 +26,18 @@ class Mailbox {
     if (ring_) ring_();
   }
 
+  void ring() {
+    const std::lock_guard lock{mutex_};
+    if (ring_) ring_();
+  }
+
+  /// Lets the loop put off a task until the end of its present turn, which costs no system call.
+  void post_own(Task task) { own_tasks_.push_back(std::move(task)); }
+  [[nodiscard]] bool has_own_tasks() const { return !own_tasks_.empty(); }
+  void run_own_tasks() {
+    for (Task& task : std::exchange(own_tasks_, {})) task();
+  }
+
   void run_tasks() {
     std::vector<Task> tasks;
     {
@@ -37,7 +50,7 @@ class Mailbox {
  private:
   std::mutex mutex_;
   std::function<void()> ring_;
-  std::vector<Task> tasks_;
+  std::vector<Task> tasks_, own_tasks_;
 };
 
 }  // namespace geolru::server

@@ -23,6 +23,7 @@ Node::Node(Settings given)
                  if (Session* session = find_session(id)) session->invalidate(key);
                }},
       keyspace{cache, tracking, settings} {
+  cache.host_callbacks([this] { mailbox.ring(); });
   check_health();
 }
 

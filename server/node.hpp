@@ -95,7 +95,6 @@ struct Node {
   void check_health();
 
   Settings settings;
-  const std::thread::id loop_thread = std::this_thread::get_id();
   const Ms started_at = unix_time();
   Ms now{};                             ///< The event loop's monotonic clock.
   const bool* starting_call = nullptr;  ///< Lets Waits recognise a callback that runs within its call.

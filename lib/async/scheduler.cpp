@@ -66,7 +66,22 @@ void Scheduler::start_in_background(const std::shared_ptr<Job>& job) {
   const crdt::Lock lock{mutex_};
   if (threads_.size() <= polling_ + agenda_.size()) add_thread();
   add(job, gossip::steady_now());
-  changed_.notify_one();
+  ring_ ? ring_() : changed_.notify_one();
+}
+
+void Scheduler::host(std::function<void()> ring) {
+  const crdt::Lock lock{mutex_};
+  ring_ = std::move(ring);
+}
+
+void Scheduler::run_due() {
+  crdt::WaitableLock lock{mutex_};
+  // Each job gets one turn, so that a stream of answers cannot keep the host from its other work.
+  for (std::size_t left = agenda_.size(); !agenda_.empty() && agenda_.begin()->first <= gossip::steady_now();
+       --left) {
+    if (left == 0) return ring_ ? ring_() : void();
+    if (!run(*agenda_.begin()->second, lock)) return;
+  }
 }
 
 void Scheduler::add(const std::shared_ptr<Job>& job, gossip::SteadyMs due) {
@@ -88,9 +103,9 @@ void Scheduler::park(Agenda::node_type node, gossip::SteadyMs due) {
   if (due != no_deadline && job.place_ == agenda_.begin()) changed_.notify_all();
 }
 
-/// Does nothing if there are `threads_max_` threads.
+/// Does nothing if there are `threads_max_` threads, or if the application hosts the jobs.
 void Scheduler::add_thread() {
-  if (is_stopping_ || threads_.size() >= threads_max_) return;
+  if (is_stopping_ || ring_ || threads_.size() >= threads_max_) return;
   const gossip::transport::SignalsBlocked blocked;
   threads_.emplace_back([self = shared_from_this()] { self->work(); });
 }
@@ -161,7 +176,9 @@ void Scheduler::Job::wake() noexcept {
   const gossip::SteadyMs now = gossip::steady_now();
   const crdt::Lock lock{scheduler.mutex_};
   if (state_ == State::polling) state_ = State::polling_and_woken;
-  if (state_ == State::parked && place_->first > now) scheduler.park(scheduler.agenda_.extract(place_), now);
+  if (state_ != State::parked) return;
+  if (place_->first > now) scheduler.park(scheduler.agenda_.extract(place_), now);
+  if (scheduler.ring_) scheduler.ring_();
 }
 
 void Scheduler::Job::poll_here() {

@@ -4,6 +4,7 @@
 
 #include <condition_variable>
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <memory>
 #include <thread>
@@ -29,6 +30,11 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   void start_here(const std::shared_ptr<Job>& job);
   /// Leaves the first poll to a thread of the scheduler. Throws like `start_here` and `require_thread`.
   void start_in_background(const std::shared_ptr<Job>& job);
+
+  /// Leaves the later polls to `run_due`, and starts no threads. `ring` is called under locks when a job is due.
+  void host(std::function<void()> ring);
+  /// Polls the jobs that were woken, or whose deadline has passed.
+  void run_due();
 
   /// Cancels all jobs, and waits until they have finished and the threads have ended. If a job calls it, that
   /// job and its thread end later.
@@ -59,6 +65,7 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   Agenda agenda_ GUARDED_BY(mutex_);
   std::size_t polling_ GUARDED_BY(mutex_) = 0;  // Number of jobs that are being polled, on any thread.
   std::vector<std::thread> threads_ GUARDED_BY(mutex_);
+  std::function<void()> ring_ GUARDED_BY(mutex_);  // Empty unless the application hosts the jobs.
   bool is_stopping_ GUARDED_BY(mutex_) = false;
 };
 

@@ -75,7 +75,7 @@ Server::Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsCo
       uv_async_init(&loop_, &bell_, [](uv_async_t* bell) { server_of(bell).node_.mailbox.run_tasks(); }),
       "cannot start the event loop");
   uv_prepare_init(&loop_, &before_sleep_);
-  uv_prepare_start(&before_sleep_, [](uv_prepare_t* prepare) { server_of(prepare).serve_woken(); });
+  uv_prepare_start(&before_sleep_, [](uv_prepare_t* prepare) { server_of(prepare).end_turn(); });
   uv_timer_init(&loop_, &ticker_);
   uv_timer_start(
       &ticker_, [](uv_timer_t* timer) { server_of(timer).on_tick(); }, 0, tick_ms);
@@ -217,9 +217,11 @@ void Server::end_doubts() {
   uv_timer_start(&doubt_timer_, on_time, doubted_.front().first - uv_now(&loop_), 0);
 }
 
-void Server::serve_woken() {
+void Server::end_turn() {
+  node_.cache.run_callbacks();
   // A connection that is served may wake others.
-  while (!woken_.empty()) {
+  while (node_.mailbox.has_own_tasks() || !woken_.empty()) {
+    node_.mailbox.run_own_tasks();
     for (const ClientId id : std::exchange(woken_, {}))
       if (const auto found = connections_.find(id); found != connections_.end()) found->second.on_woken();
   }

@@ -97,7 +97,7 @@ class Server {
   void on_connection(uv_stream_t& listener);
   void on_signal(int number);
   void on_tick();
-  void serve_woken();
+  void end_turn();
   void end_doubts();
   void reload_certificates();
   void stop();

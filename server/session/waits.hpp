@@ -2,7 +2,6 @@
 // the event loop's thread.
 #pragma once
 
-#include <thread>
 #include <utility>
 
 #include "server/node.hpp"
@@ -29,11 +28,11 @@ class Waits {
     bool is_answered = false;
     auto done = [this, &node = node_, id = id_, generation = generation_, take = std::move(take),
                  &is_answered](Result result) {
-      if (std::this_thread::get_id() == node.loop_thread && node.starting_call == &is_answered) {
+      if (node.starting_call == &is_answered) {
         is_answered = true;
         return take(std::move(result));
       }
-      node.mailbox.post([this, &node, id, generation, take, late = std::move(result)]() mutable {
+      node.mailbox.post_own([this, &node, id, generation, take, late = std::move(result)]() mutable {
         if (node.find_session(id) == nullptr || generation != generation_) return;
         --pending_;
         take(std::move(late));

@@ -609,6 +609,13 @@ class GEOLRU_API Cache {
                                 Callback<std::vector<Checked>> done, FetchOptions options,
                                 std::vector<bool>* hits);
 
+  /// For event loops. Call it before any asynchronous call. The cache then starts no callback thread, and later
+  /// callbacks run only in `run_callbacks` and in the destructor. `ring` says that some are due. It runs on any
+  /// thread and under locks, so it must only wake the loop, and must not throw.
+  void host_callbacks(std::function<void()> ring);
+  /// Runs the callbacks that are due. Call it after `ring`, and several times a second for the calls' deadlines.
+  void run_callbacks();
+
   /// Makes `close` write no snapshot, for a node that another one has replaced. The peers then do not wait
   /// for this node's return. Call it before `drain`, which then hands over idle values too.
   void forgo_snapshot();
