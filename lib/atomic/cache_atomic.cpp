@@ -53,25 +53,28 @@ gossip::CallRequest modify_request(Core& core, std::string_view key, const Atomi
 
 gossip::CallRequest swap_request(Core& core, std::string_view key, const std::optional<FetchedEntry>& seen,
                                  const EntryChange& change, const AtomicOptions& options) {
-  static_assert(static_cast<int>(EntryChange::Kind::erase) == static_cast<int>(Action::erase));
+  static_assert(static_cast<int>(EntryChange::Kind::increment) == static_cast<int>(Action::increment));
   const crdt::Block* const entry = seen ? seen->block.get() : nullptr;
   if (seen && (entry == nullptr || !entry->has_key(key)))
     throw std::invalid_argument{"geolru: swap was given an entry that the cache did not return for this key"};
-  gossip::CallRequest request = core.prepare({.key = key,
-                                              .condition = Condition::unchanged,
-                                              .action = static_cast<Action>(change.kind),
-                                              .seen = crdt::identify_entry(entry),
-                                              .value = change.value,
-                                              .keeps_expiry = change.keeps_ttl,
-                                              .is_save = change.is_save},
-                                             options);
+  gossip::CallRequest request =
+      core.prepare({.key = key,
+                    .condition = change.is_unconditional ? Condition::always : Condition::unchanged,
+                    .action = static_cast<Action>(change.kind),
+                    .seen = crdt::identify_entry(change.is_unconditional ? nullptr : entry),
+                    .amount = change.amount,
+                    .value = change.value,
+                    .keeps_expiry = change.keeps_ttl,
+                    .is_save = change.is_save},
+                   options);
   const bool copies_tags = change.kind == EntryChange::Kind::set && change.keeps_tags && entry != nullptr;
   if (change.kind == EntryChange::Kind::amend || copies_tags)
     check_added_tags(entry, request.operation.entry.tags);
   for (const crdt::Tag tag : copies_tags ? entry->attributes().tags() : crdt::Tags{})
     request.operation.entry.tags.add(tag);
   // An absent key has no expiry to change, and `declined` must mean a conflict.
-  if (!seen && change.kind == EntryChange::Kind::expire) request.operation.action = Action::keep;
+  if (!seen && change.kind == EntryChange::Kind::expire && !change.is_unconditional)
+    request.operation.action = Action::keep;
   if (!seen && change.is_add) request.operation.condition = Condition::absent;
   if (change.expires) {
     const crdt::WallMs at{

@@ -227,8 +227,7 @@ std::optional<Lifetime> as_plain_set(const Request& request, std::vector<Entry>&
   return lifetime;
 }
 
-std::optional<Lifetime> as_plain_expire(const Request& request) {
-  const auto& words = request.arguments;
+std::optional<Lifetime> as_plain_expire(Arguments words) {
   if (words.size() != 3) return std::nullopt;
   if (is_word(words[0], "expire")) return plain_lifetime(&in_seconds, words[2]);
   return is_word(words[0], "pexpire") ? plain_lifetime(&in_milliseconds, words[2]) : std::nullopt;

@@ -172,6 +172,6 @@ void check_printable(std::string_view text, const std::string& what);
 /// appends the keys, as the client names them, and the values to `entries`.
 [[nodiscard]] std::optional<Lifetime> as_plain_set(const Request& request, std::vector<Entry>& entries);
 /// Recognises EXPIRE and PEXPIRE with a positive time and no option. Returns the lifetime.
-[[nodiscard]] std::optional<Lifetime> as_plain_expire(const Request& request);
+[[nodiscard]] std::optional<Lifetime> as_plain_expire(Arguments words);
 
 }  // namespace geolru::server

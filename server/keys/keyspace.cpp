@@ -107,6 +107,18 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
   return {change, std::move(options)};
 }
 
+std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, const Draft& draft,
+                                                         std::optional<std::int64_t> added,
+                                                         Lifetime lifetime) const {
+  AtomicOptions options = swap_for(key, draft).second;
+  options.set = options_for(database_of(key), lifetime, {});
+  return {{.kind = added ? EntryChange::Kind::increment : EntryChange::Kind::expire,
+           .keeps_ttl = lifetime.kind == Lifetime::Kind::kept,
+           .amount = added.value_or(0),
+           .is_unconditional = true},
+          std::move(options)};
+}
+
 void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime) {
   note_token(writer, cache_.set_many(entries, options_for(writer.database, lifetime, {})));
   for (const auto& [key, value] : writer.seen.is_active() ? entries : std::span<const Entry>{}) {

@@ -45,6 +45,10 @@ class Keyspace {
   /// Returns the arguments of `Cache::swap_async` that commit a draft. They refer to the draft.
   [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key,
                                                                const Draft& draft) const;
+  /// The same for an increment, a new lifetime or both, which the decider applies to whatever entry it has.
+  [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key, const Draft& draft,
+                                                               std::optional<std::int64_t> added,
+                                                               Lifetime lifetime) const;
   [[nodiscard]] AtomicOptions atomic_options() const { return atomic_options_; }
   /// Records a write for the client's next WAIT. If the setting `confirm_writes` is on, also delays the
   /// client's reply until the neighbours have applied the write. Pass `is_confirmed` to skip that delay.

@@ -70,17 +70,29 @@ void Overlap::run(Lanes::iterator entry, Step& step) {
   try {
     step.command->handler(call);
     lane.has_succeeded = true;
-    const std::int64_t amount = lane.draft->added();
-    const bool adds = lane.added && step.command->has(Command::increments) &&
-                      (*lane.added == 0 || (*lane.added < 0) == (amount < 0));
-    lane.added = adds && !__builtin_add_overflow(*lane.added, amount, &step.added) ? std::optional{step.added}
-                                                                                   : std::nullopt;
+    lane.is_unconditional = lane.is_unconditional && adds_unconditionally(lane, step, arguments);
   } catch (const std::exception& problem) {
-    lane.added.reset();
+    lane.is_unconditional = false;
     out.truncate(0);
     call.reply.error(error_text(problem));
   }
   step.reply = out.view();
+}
+
+/// Adds a step to the lane's net change. Returns false if the replies could not be told from the decider's result:
+/// an EXPIRE before the first increment may find no key, and only a sum of one sign rules out every overflow.
+bool Overlap::adds_unconditionally(Lane& lane, Step& step, Arguments arguments) {
+  if (const std::optional<Lifetime> lifetime = as_plain_expire(arguments)) {
+    lane.lifetime = *lifetime;
+    return true;
+  }
+  if (!step.command->has(Command::increments) || (!lane.added && lane.lifetime.kind != Lifetime::Kind::kept))
+    return false;
+  const std::int64_t before = lane.added.value_or(0), amount = lane.draft->added();
+  if ((before != 0 && (before < 0) != (amount < 0)) || __builtin_add_overflow(before, amount, &step.added))
+    return false;
+  lane.added = step.added;
+  return true;
 }
 
 /// Runs `action` in a cache callback. An exception becomes the error reply of every command in the lane.
@@ -117,42 +129,30 @@ void Overlap::propose(Lanes::iterator entry, bool is_followed) {
   const std::string& key = entry->first;
   const Lane& lane = entry->second;
   Keyspace::check_keys(entry->second.drafts->all());
-  std::pair<EntryChange, AtomicOptions> swap = node_.keyspace.swap_for(key, *lane.draft);
+  std::pair<EntryChange, AtomicOptions> swap =
+      lane.is_unconditional ? node_.keyspace.swap_for(key, *lane.draft, lane.added, lane.lifetime)
+                            : node_.keyspace.swap_for(key, *lane.draft);
   swap.first.turn = lane.turn;
   swap.second.is_followed = is_followed;
   swap.second.confirm = confirms_at_once_;
   swap.second.has_fetched = lane.is_fetched;
-  // If the key's commands are all increments, sends only their sum. The exception is a key whose entry was
-  // fetched: this node may have evicted the entry since, and only a swap sends the entry with the call.
-  if (lane.added && !(lane.is_fetched && lane.draft->seen())) {
-    waits_.start<Decided>(
-        [&](auto done) { node_.cache.increment_async(key, *lane.added, std::move(done), swap.second); },
-        [this, entry](const Decided& answer) { advance(entry, [&] { on_sum(entry, answer); }); });
-  } else {
-    waits_.start<Swapped>(
-        [&](auto done) {
-          node_.cache.swap_async(key, lane.draft->seen(), swap.first, std::move(done), swap.second);
-        },
-        [this, entry](Swapped answer) { advance(entry, [&] { on_swapped(entry, std::move(answer)); }); });
-  }
+  waits_.start<Swapped>(
+      [&](auto done) {
+        node_.cache.swap_async(key, lane.draft->seen(), swap.first, std::move(done), swap.second);
+      },
+      [this, entry](Swapped answer) { advance(entry, [&] { on_swapped(entry, std::move(answer)); }); });
 }
 
-void Overlap::on_sum(Lanes::iterator entry, const Decided& answer) {
-  Lane& lane = entry->second;
-  check_outcome(answer.outcome);
-  const std::int64_t added = *std::exchange(lane.added, std::nullopt);
-  // If the decider declined the sum, sends the key's new value as a compare-and-swap instead. On a conflict,
-  // the commands run again on the decider's entry, so that each command gets its own reply.
-  if (!answer) return propose(entry);
-  node_.keyspace.note_write(session_.client, answer.token, entry->first, confirms_at_once_);
-  const std::int64_t sum = to_integer(answer.value.value().view()).value();
-  for (const std::size_t step : lane.steps)
-    steps_[step].reply = ':' + std::to_string(sum - (added - steps_[step].added)) + "\r\n";
-  if (session_.client.seen.is_active()) {
-    see(entry, node_.cache.peek(entry->first));
-    session_.client.seen.note(entry->first, *lane.draft);
+/// Derives the replies of an unconditional lane from the entry that it has written.
+void Overlap::take_replies(Lanes::iterator entry, FetchedEntry written) {
+  const Lane& lane = entry->second;
+  const std::int64_t sum = lane.added ? to_integer(written.value.view()).value() : 0;
+  for (const std::size_t index : lane.steps) {
+    Step& step = steps_[index];
+    const bool increments = step.command->has(Command::increments);
+    step.reply = ':' + std::to_string(increments ? sum - (lane.added.value_or(0) - step.added) : 1) + "\r\n";
   }
-  end(entry);
+  if (session_.client.seen.is_active()) see(entry, std::move(written));
 }
 
 void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
@@ -162,13 +162,13 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
     if (answer.token != WriteToken{})
       node_.keyspace.note_write(session_.client, answer.token, key, confirms_at_once_,
                                 lane.draft->is_large());
+    if (lane.is_unconditional) take_replies(entry, std::move(answer.entry).value());
     session_.client.seen.note(key, *lane.draft);
     return end(entry);
   }
   count_conflict(lane.conflicts);
   lane.turn = answer.turn;
-  lane.added.reset();
-  lane.is_fetched = false;
+  lane.is_unconditional = lane.is_fetched = false;
   see(entry, std::move(answer.entry));
   std::size_t reply_bytes = 0;
   for (const std::size_t step : lane.steps) {

@@ -20,7 +20,8 @@ struct Command;
 /// own entry is the same. Otherwise the decider returns its entry, and the lane runs again on that entry.
 ///
 /// This class fetches no values. If this node lacks a key, the lane first runs as if the key were absent. A
-/// lane that has only increments sends their sum, which the decider adds to its own value.
+/// lane of increments and plain EXPIREs is *unconditional*: it sends their sum and the last TTL, which the decider
+/// applies to its own entry. So such lanes never conflict, however many clients share the key.
 ///
 /// Lanes advance from the cache's callbacks, so they finish even if the client has disconnected.
 class Overlap {
@@ -54,8 +55,10 @@ class Overlap {
     std::vector<std::size_t> steps;
     std::optional<Drafts> drafts;
     Draft* draft = nullptr;
-    // The total that the steps add. Nullopt unless all steps are increments with the same sign.
-    std::optional<std::int64_t> added = 0;
+    bool is_unconditional = true;
+    // The net change of an unconditional lane.
+    std::optional<std::int64_t> added = std::nullopt;
+    Lifetime lifetime{Lifetime::Kind::kept};
     bool is_fetched = false, has_succeeded = false, is_shared = false;
     std::uint64_t turn = 0;
     unsigned conflicts = 0;
@@ -65,7 +68,9 @@ class Overlap {
   void see(Lanes::iterator entry, std::optional<FetchedEntry> seen);
   void run(Lanes::iterator entry, Step& step);
   void propose(Lanes::iterator entry, bool is_followed = false);
-  void on_sum(Lanes::iterator entry, const Decided& answer);
+  [[nodiscard]] static bool adds_unconditionally(Lane& lane, Step& step,
+                                                 std::span<const std::string_view> arguments);
+  void take_replies(Lanes::iterator entry, FetchedEntry written);
   void on_swapped(Lanes::iterator entry, Swapped answer);
   template <typename Action>
   void advance(Lanes::iterator entry, Action action);

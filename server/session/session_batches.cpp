@@ -159,7 +159,8 @@ std::size_t Session::serve_writes(std::string_view input, Buffer& out) {
       lifetimes.resize(entries.size(), *lifetime);
       reply.ok();
     } else {
-      const std::optional<Lifetime> expiry = entries.empty() ? std::nullopt : as_plain_expire(request);
+      const std::optional<Lifetime> expiry =
+          entries.empty() ? std::nullopt : as_plain_expire(request.arguments);
       const std::optional<std::size_t> set = expiry ? last_sets.find(request.arguments[1]) : std::nullopt;
       if (!set) break;
       lifetimes[*set] = *expiry;

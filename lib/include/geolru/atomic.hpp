@@ -106,10 +106,11 @@ struct EntryChange {
     amend,
     set,  ///< Writes a new entry, like `Cache::set`. With `keeps_ttl`, it has the tags of the old one.
     erase,
+    increment,  ///< Adds `amount`, like `Cache::increment`.
   };
   Kind kind = Kind::keep;
   std::string_view value = {};  ///< Copied before the call returns.
-  /// For `amend` and `set` of an existing entry: the expiry stays. Otherwise `AtomicOptions::set` decides.
+  /// Unless the kind is `expire`, an existing entry keeps its expiry. Otherwise `AtomicOptions::set` decides.
   bool keeps_ttl = true;
   /// When a swap is repeated after a conflict: the `Swapped::turn` of that conflict.
   std::uint64_t turn = 0;
@@ -123,6 +124,10 @@ struct EntryChange {
   bool is_add = false;
   /// For `erase` under `Options::session_keys`: the erase is no logout, so the key may be set again at once.
   bool is_save = false;
+  std::int64_t amount = 0;
+  /// For `expire` and `increment`: the change applies to whatever entry the key has, so it never conflicts. It is
+  /// `declined`, without a `Swapped::turn`, where `Cache::expire` or `Cache::increment` would be.
+  bool is_unconditional = false;
 };
 
 /// The result of `Cache::swap`.
