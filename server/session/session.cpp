@@ -310,7 +310,7 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     if (sets_aside_expired(drafts.all())) continue;
     const std::optional<std::string_view> key = decided_key(call);
     for (auto& [each, draft] : drafts.all()) {
-      if (draft.change() != Draft::Change::erased || !is_saved_later(each, request)) continue;
+      if (draft.change() != Draft::Change::erased || !is_saved_later(each, request.size)) continue;
       key ? draft.erase(true) : draft.hide();  // An atomic erase cannot be put off.
     }
     if (holds_back(drafts.all(), key.has_value())) {
@@ -343,11 +343,12 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
   }
 }
 
-/// Returns true if the key is a session that the running transaction may create again after this request.
-bool Session::is_saved_later(std::string_view key, const Request& request) const {
+/// Returns true if the key is a session that the running transaction may create again after the request that
+/// ends at `request_end` of its remaining bytes.
+bool Session::is_saved_later(std::string_view key, std::size_t request_end) const {
   const auto last_write = last_writes_.find(std::hash<std::string_view>{}(client_key(key)));
   return last_write != last_writes_.end() &&
-         last_write->second > transaction_bytes_ - executing_.size() + request.size &&
+         last_write->second > transaction_bytes_ - executing_.size() + request_end &&
          node_.keyspace.is_session(key);
 }
 

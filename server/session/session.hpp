@@ -156,7 +156,7 @@ class Session {
   }
   [[nodiscard]] bool awaits_answer() const { return waits_.is_waiting() || has_job_; }
   [[nodiscard]] bool sets_aside_expired(const DraftsByKey& drafts);
-  [[nodiscard]] bool is_saved_later(std::string_view key, const Request& request) const;
+  [[nodiscard]] bool is_saved_later(std::string_view key, std::size_t request_end) const;
   [[nodiscard]] bool may_release_lock(const Command& command, const Request& request) const;
   [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
   [[nodiscard]] bool holds_back(std::string_view key, KeyLocks::Access access);

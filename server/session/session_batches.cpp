@@ -42,6 +42,12 @@ class LastSets {
   std::size_t indexed_ = 0;
 };
 
+/// Such a command may release a lock, so in a transaction it waits for the commands before it.
+bool may_erase(const Command& command, Arguments arguments) {
+  return command.name == "hdel" || command.name.ends_with("expireat") ||
+         (command.name.ends_with("expire") && to_integer(arguments[2]).value_or(0) <= 0);
+}
+
 }  // namespace
 
 /// Parses the request after those of a batch, and leaves any error to `serve_next`.
@@ -121,8 +127,10 @@ std::size_t Session::serve_rewrites(std::string_view input) {
       break;
     const std::string_view key = stored_key(arguments[1]);
     // Only `run_when_gathered` can pretend that a key is there or gone, and tell a save from a logout.
-    if (client.seen.is_ending(key) || client.seen.hidden().contains(key) || is_saved_later(key, request))
+    if (client.seen.is_ending(key) || client.seen.hidden().contains(key) ||
+        is_saved_later(key, end + request.size))
       break;
+    if (end != 0 && is_executing_transaction() && may_erase(*command, arguments)) break;
     constexpr auto access = KeyLocks::Access::proposal;
     if (end == 0 ? holds_back(key, access) : !node_.locks.allows(client.id, key, access)) break;
     if (!overlap_.add(*command, arguments, key)) break;
@@ -130,7 +138,7 @@ std::size_t Session::serve_rewrites(std::string_view input) {
     client.last_command = command->name;
     stopwatch_.count(*command);
     node_.metrics.commands.add();
-  } while (!is_executing_transaction() && peek(input.substr(end)));
+  } while (peek(input.substr(end)));
   if (end == 0) return 0;
   if (!is_executing_transaction()) client.overrides_caching = false;
   const Pipeline rest = pipeline_behind(end);
