@@ -40,6 +40,7 @@ server_sources = files(
   'config/settings.cpp',
   'failover.cpp',
   'keys/draft.cpp',
+  'keys/key_batches.cpp',
   'keys/keyspace.cpp',
   'keys/scans.cpp',
   'keys/seen_keys.cpp',

@@ -16,6 +16,7 @@
 #include "server/command_stats.hpp"
 #include "server/config/settings.hpp"
 #include "server/keys/hash_rewrites.hpp"
+#include "server/keys/key_batches.hpp"
 #include "server/keys/key_locks.hpp"
 #include "server/keys/keyspace.hpp"
 #include "server/keys/scans.hpp"
@@ -115,6 +116,7 @@ struct Node {
   Scans scans{random()};
   KeyLocks locks{[this](ClientId id) { resume(id); }};
   Mailbox mailbox;
+  KeyBatches batches{cache, keyspace, [this](ClientId id) { mailbox.post_own([this, id] { resume(id); }); }};
   Cache cache;
   const std::chrono::steady_clock::time_point constructed_at = std::chrono::steady_clock::now();
   Tracking tracking;

@@ -88,6 +88,11 @@ class Draft {
 
   /// Each change updates `total_bytes` by the size of the new value, so it must outlive the changes.
   Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& total_bytes);
+  /// Goes on from the changes of another command.
+  Draft(const Draft& other, std::size_t& total_bytes) : Draft{other} {
+    total_bytes_ = &total_bytes;
+    total_bytes += value_.size();
+  }
   /// Makes the draft of an absent key look as if the key were still there. Such a draft commits no change.
   void pretend(const Expired& state);
   [[nodiscard]] bool is_pretended() const { return is_pretended_; }

@@ -35,6 +35,10 @@ class Drafts {
     bytes_ += 2 * (sizeof(Draft) + key.size());
     return drafts_.try_emplace(std::string{key}, std::move(seen), rules_, bytes_).first->second;
   }
+  /// Adds a draft that goes on from the uncommitted changes of other commands.
+  void adopt(std::string_view key, const Draft& so_far) {
+    drafts_.try_emplace(std::string{key}, so_far, bytes_);
+  }
 
   [[nodiscard]] DraftsByKey& all() { return drafts_; }
   /// Records the first key that a script has changed. Called for each key after each command of the script.

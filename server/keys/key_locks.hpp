@@ -31,6 +31,7 @@ class KeyLocks {
   explicit KeyLocks(std::function<void(ClientId)> resume) : resume_{std::move(resume)} {}
 
   [[nodiscard]] bool has_owners() const { return !owned_.empty(); }
+  [[nodiscard]] bool is_in_use(std::string_view key) const { return keys_.contains(key); }
   [[nodiscard]] bool is_owner(ClientId client) const { return owned_.contains(client); }
 
   [[nodiscard]] bool allows(ClientId client, std::string_view key, Access access) const {

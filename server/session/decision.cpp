@@ -37,13 +37,16 @@ void Decision::propose(Proposal proposal) {
   pending_ = std::make_unique<Pending>(Pending{std::move(proposal)});
   const std::string& key = pending_->proposal.key;
   const Draft& draft = pending_->proposal.drafts.at(key);
-  std::pair<EntryChange, AtomicOptions> swap = node_.keyspace.swap_for(key, draft);
-  swap.second.confirm = confirms_at_once(pending_->proposal);
-  if (reservation_ && reservation_->key == key)
-    swap.first.turn = std::exchange(reservation_, std::nullopt)->turn;
-  waits_.start<Swapped>(
-      [&](auto done) { node_.cache.swap_async(key, draft.seen(), swap.first, std::move(done), swap.second); },
-      [this](Swapped swapped) { on_answer(std::move(swapped)); });
+  const bool confirms = confirms_at_once(pending_->proposal);
+  const auto begin = [&](auto done) {
+    if (pending_->proposal.is_batched) return node_.batches.propose(key, draft, confirms, std::move(done));
+    auto [change, options] = node_.keyspace.swap_for(key, draft);
+    options.confirm = confirms;
+    if (reservation_ && reservation_->key == key)
+      change.turn = std::exchange(reservation_, std::nullopt)->turn;
+    node_.cache.swap_async(key, draft.seen(), change, std::move(done), options);
+  };
+  waits_.start<Swapped>(begin, [this](Swapped swapped) { on_answer(std::move(swapped)); });
   if (!is_under_way()) return;
   pending_->is_shared = pending_->proposal.drafts.size() == 1;
   if (pending_->is_shared) return node_.locks.share(key);
@@ -134,6 +137,7 @@ bool Decision::conclude(Buffer& out) {
 
 void Decision::end_request() {
   conflicts_ = 0;
+  is_alone_ = false;
   pending_.reset();
   node_.locks.release(client_.id);
   if (!reservation_) return;

@@ -41,6 +41,7 @@ class Decision {
     std::string reply;
     /// No request follows, so the decider confirms the write itself, which saves a round trip.
     bool is_last = false;
+    bool is_batched = false;  ///< Other clients' commands on the key may share the swap; see KeyBatches.
   };
   /// The answer may come during the call, or else the session waits for it.
   void propose(Proposal proposal);
@@ -51,6 +52,10 @@ class Decision {
   /// Called once the answer is there. Writes the reply, or returns false if the command must run again.
   /// Throws CommandError if there was no decision.
   [[nodiscard]] bool conclude(Buffer& out);
+
+  /// Keeps the request out of batches, because it has used a second key, or has failed on an uncommitted draft.
+  void go_alone() { is_alone_ = true; }
+  [[nodiscard]] bool is_alone() const { return is_alone_; }
 
   /// Called when the request is answered. Gives up the key's reservation, if it is unused.
   void end_request();
@@ -81,7 +86,9 @@ class Decision {
   };
   std::unique_ptr<Pending> pending_;
   std::optional<Reservation> reservation_;
-  unsigned conflicts_ = 0;  // Of the current request.
+  // Of the current request.
+  unsigned conflicts_ = 0;
+  bool is_alone_ = false;
 };
 
 }  // namespace geolru::server

@@ -197,7 +197,7 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
     if (is_plain_get(request) && can_read_strings() && !node_.withholds) return serve_reads(input, out);
     if (const std::size_t size = serve_writes(input, out); size != 0) return size;
   }
-  if (may_batch && !client.only_listens()) {
+  if (may_batch && !client.only_listens() && !fetches_.is_mid_read()) {
     if (const std::size_t size = serve_rewrites(input); size != 0 || is_held_) return size;
   }
   if (!dispatch(request, out)) return 0;
@@ -306,7 +306,15 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     } else if (!fetches_.gather(keys, command.need_of(request.arguments), rest)) {
       return false;
     }
-    command.handler(call);
+    if (!may_join_batch(call)) {
+      command.handler(call);
+    } else if (node_.batches.holds_back(client.id, keys[0])) {
+      fetches_.on_waiting();
+      is_held_ = true;
+      return false;
+    } else if (!run_in_batch(call)) {
+      continue;
+    }
     if (sets_aside_expired(drafts.all())) continue;
     const std::optional<std::string_view> key = decided_key(call);
     for (auto& [each, draft] : drafts.all()) {
@@ -335,7 +343,8 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     decision_.propose({.key = std::string{*key},
                        .drafts = std::move(drafts.all()),
                        .reply = std::string{out.view().substr(size_before)},
-                       .is_last = rest.queued.empty() && rest.input.empty()});
+                       .is_last = rest.queued.empty() && rest.input.empty(),
+                       .is_batched = may_join_batch(call)});
     if (waits_.is_waiting()) {
       out.truncate(size_before);
       return false;

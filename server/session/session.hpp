@@ -25,6 +25,7 @@
 
 namespace geolru::server {
 
+struct Call;
 struct Command;
 
 /// The commands between MULTI and EXEC.
@@ -149,6 +150,11 @@ class Session {
   bool dispatch(const Request& request, Buffer& out);
   bool run(const Command& command, const Request& request, Buffer& out);
   bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
+
+  [[nodiscard]] bool may_join_batch(const Call& call) const;
+  [[nodiscard]] bool run_in_batch(Call& call);
+  [[nodiscard]] bool prefers_batch(const Command& command, std::string_view key,
+                                   const Request& request) const;
 
   /// The fast form of reads has no expiry, which a transaction that names a key twice must remember.
   [[nodiscard]] bool can_read_strings() const {

@@ -1,6 +1,7 @@
 // server/session/session_batches.cpp – turns consecutive GETs or SETs of a pipeline into one call of the
 // cache, so that the memory accesses for their keys run in parallel. Also passes consecutive
-// read-modify-write commands, such as INCR, to class Overlap, which commits them concurrently.
+// read-modify-write commands, such as INCR, to class Overlap, which commits them concurrently, and lets
+// a command on a busy key join other clients' commands in KeyBatches.
 #include <algorithm>
 #include <unordered_map>
 
@@ -14,6 +15,9 @@ constexpr std::size_t batch_writes_max = 16'384;
 
 /// A batch of reads ends early at this much output. Its remaining values wait for the next call.
 constexpr std::size_t batch_output_bytes_max = std::size_t{1} << 20;
+
+/// At most this many bytes follow a command that is one of a few, such as HSET with its EXPIRE.
+constexpr std::size_t short_pipeline_bytes = 256;
 
 /// The commands that batches serve without looking each one up.
 struct Batched {
@@ -131,6 +135,7 @@ std::size_t Session::serve_rewrites(std::string_view input) {
         is_saved_later(key, end + request.size))
       break;
     if (end != 0 && is_executing_transaction() && may_erase(*command, arguments)) break;
+    if (end == 0 && prefers_batch(*command, key, request)) break;
     constexpr auto access = KeyLocks::Access::proposal;
     if (end == 0 ? holds_back(key, access) : !node_.locks.allows(client.id, key, access)) break;
     if (!overlap_.add(*command, arguments, key)) break;
@@ -146,6 +151,35 @@ std::size_t Session::serve_rewrites(std::string_view input) {
   overlap_.start(is_last);
   if (overlap_.has_guessed() && !is_last) fetches_.fetch_ahead(rest);
   return end;
+}
+
+/// Returns true if a swap of this client alone would probably conflict. A long pipeline forms its own batch.
+bool Session::prefers_batch(const Command& command, std::string_view key, const Request& request) const {
+  if (command.has(Command::increments) || as_plain_expire(request.arguments) || client.seen.is_active())
+    return false;
+  const Pipeline rest = pipeline_behind(request.size);
+  return rest.queued.size() + rest.input.size() <= short_pipeline_bytes &&
+         (node_.locks.is_in_use(key) || node_.batches.contains(key));
+}
+
+bool Session::may_join_batch(const Call& call) const {
+  return call.keys.size() == 1 && !client.seen.is_active() && !decision_.is_alone() &&
+         call.command.need_of(call.arguments) == Need::rewrite;
+}
+
+/// Runs a command behind the others of its key's batch. Returns false if it must run again, without the batch.
+bool Session::run_in_batch(Call& call) {
+  const Draft* const so_far = node_.batches.draft_of(call.keys[0]);
+  if (so_far != nullptr) call.drafts.adopt(call.keys[0], *so_far);
+  try {
+    call.command.handler(call);
+    const DraftsByKey& drafts = call.drafts.all();
+    if (drafts.size() == 1 && drafts.contains(call.keys[0]) && call.drafts.unfetched().empty()) return true;
+  } catch (const CommandError&) {
+    if (so_far == nullptr) throw;
+  }
+  decision_.go_alone();
+  return so_far == nullptr;
 }
 
 /// Writes consecutive plain SETs and MSETs in their order. An EXPIRE among them that names one of their keys is

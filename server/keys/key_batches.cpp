@@ -1,0 +1,76 @@
+#include "server/keys/key_batches.hpp"
+
+#include <utility>
+
+namespace geolru::server {
+
+bool KeyBatches::holds_back(ClientId client, std::string_view key) {
+  const auto found = batches_.find(key);
+  if (found == batches_.end()) return false;
+  Batch& batch = found->second;
+  const bool is_open =
+      !batch.draft || (batch.draft->seen() && batch.draft->exists() && !batch.draft->is_large());
+  if (is_open && !batch.is_sent) return false;
+  batch.waiting.push_back(client);
+  return true;
+}
+
+const Draft* KeyBatches::draft_of(std::string_view key) const {
+  const auto found = batches_.find(key);
+  if (found == batches_.end()) return nullptr;
+  const std::optional<Draft>& draft = found->second.draft;
+  return draft ? &*draft : nullptr;
+}
+
+void KeyBatches::propose(const std::string& key, const Draft& draft, bool confirms, SwappedCallback done) {
+  const auto [entry, is_new] = batches_.try_emplace(key);
+  Batch& batch = entry->second;
+  batch.members.push_back(std::move(done));
+  batch.confirms = batch.confirms || confirms;
+  if (is_new) return send(entry, draft);
+  batch.draft.emplace(draft, batch.bytes);
+}
+
+void KeyBatches::send_due() {
+  for (const Batches::iterator entry : std::exchange(due_, {})) {
+    Batch& batch = entry->second;
+    if (const std::optional<Draft> draft = std::exchange(batch.draft, std::nullopt)) {
+      send(entry, *draft);
+      continue;
+    }
+    // This swap changes nothing, and only ends the reservation.
+    if (batch.turn != 0)
+      cache_.swap_async(entry->first, batch.entry, {.turn = batch.turn}, {}, keyspace_.atomic_options());
+    batches_.erase(entry);
+  }
+}
+
+void KeyBatches::send(Batches::iterator batch, const Draft& draft) {
+  const std::string key = batch->first;  // An immediate answer may erase the batch.
+  batch->second.is_sent = true;
+  try {
+    auto [change, options] = keyspace_.swap_for(key, draft);
+    change.turn = batch->second.turn;
+    options.confirm = batch->second.confirms;
+    cache_.swap_async(
+        key, draft.seen(), change, [this, batch](Swapped answer) { on_answer(batch, std::move(answer)); },
+        options);
+  } catch (const std::exception&) {
+    on_answer(batch, {.outcome = Decided::Outcome::unreachable});
+  }
+}
+
+void KeyBatches::on_answer(Batches::iterator batch, Swapped answer) {
+  const Batch ended = std::exchange(batch->second, {});
+  if (answer.turn != 0) batch->second.entry = answer.entry;
+  batch->second.turn = std::exchange(answer.turn, 0);
+  if (batch->second.turn != 0 || ended.members.size() + ended.waiting.size() > 1) {
+    due_.push_back(batch);
+  } else {
+    batches_.erase(batch);
+  }
+  for (const SwappedCallback& done : ended.members) done(answer);
+  for (const ClientId client : ended.waiting) resume_(client);
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,61 @@
+// server/keys/key_batches.hpp – proposes the changes of many clients to one key as one swap. Use it only on the
+// event loop's thread.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/keys/keyspace.hpp"
+
+namespace geolru::server {
+
+/// Swaps on one key win one at a time, and each takes a round trip. So while a swap is under way, further commands
+/// on its key wait here. They then run in order, each on the draft that the one before has left, and one swap
+/// proposes the result. All of them share its outcome: after a conflict they all run again, with the key reserved.
+///
+/// A batch ends with a command that creates or erases the key, since the rules for sessions treat those specially.
+class KeyBatches {
+ public:
+  /// `resume` must have a client served before the next call of `send_due`, but not during its own call.
+  KeyBatches(Cache& cache, const Keyspace& keyspace, std::function<void(ClientId)> resume)
+      : cache_{cache}, keyspace_{keyspace}, resume_{std::move(resume)} {}
+
+  [[nodiscard]] bool contains(std::string_view key) const { return batches_.contains(key); }
+  /// Returns true if the client must wait for the next batch, and is then resumed.
+  [[nodiscard]] bool holds_back(ClientId client, std::string_view key);
+  /// Returns the changes so far, on which the next command must run, or null.
+  [[nodiscard]] const Draft* draft_of(std::string_view key) const;
+  /// Takes the draft of a command that was not held back. `done` may run during the call.
+  void propose(const std::string& key, const Draft& draft, bool confirms, SwappedCallback done);
+
+  [[nodiscard]] bool has_due() const { return !due_.empty(); }
+  /// Proposes the batches that have formed since the last call.
+  void send_due();
+
+ private:
+  struct Batch {
+    std::vector<SwappedCallback> members;
+    std::vector<ClientId> waiting;
+    std::optional<Draft> draft;
+    std::size_t bytes = 0;  // Of `draft`.
+    bool confirms = false, is_sent = false;
+    // After a conflict: the reservation, and the decider's entry.
+    std::uint64_t turn = 0;
+    std::optional<FetchedEntry> entry;
+  };
+  using Batches = std::map<std::string, Batch, std::less<>>;
+
+  void send(Batches::iterator batch, const Draft& draft);
+  void on_answer(Batches::iterator batch, Swapped answer);
+
+  Cache& cache_;
+  const Keyspace& keyspace_;
+  std::function<void(ClientId)> resume_;
+  Batches batches_;
+  std::vector<Batches::iterator> due_;  // All batches that are not sent.
+};
+
+}  // namespace geolru::server
