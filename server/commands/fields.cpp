@@ -12,18 +12,17 @@ constexpr std::size_t size_bytes = 4;
 constexpr std::size_t searches_without_index_max = 16;
 
 std::string_view take_sized(std::string_view& rest) {
-  std::size_t size = 0;
-  for (std::size_t i = 0; i < std::min(size_bytes, rest.size()); ++i)
-    size |= std::size_t{static_cast<unsigned char>(rest[i])} << 8 * i;
+  const auto byte = [&](std::size_t i) { return std::size_t{static_cast<unsigned char>(rest[i])} << 8 * i; };
+  const std::size_t size = rest.size() < size_bytes ? 0 : byte(0) | byte(1) | byte(2) | byte(3);
   if (rest.size() < size_bytes + size) throw CommandError{"ERR the stored hash is malformed; delete the key"};
   const std::string_view bytes = rest.substr(size_bytes, size);
   rest.remove_prefix(size_bytes + size);
   return bytes;
 }
 
-void append_sized(std::string& out, std::string_view bytes) {
-  for (std::size_t i = 0; i < size_bytes; ++i) out += static_cast<char>(bytes.size() >> 8 * i);
-  out += bytes;
+char* put_sized(char* out, std::string_view bytes) {
+  for (std::size_t i = 0; i < size_bytes; ++i) *out++ = static_cast<char>(bytes.size() >> 8 * i);
+  return std::ranges::copy(bytes, out).out;
 }
 
 }  // namespace
@@ -33,6 +32,16 @@ Fields::Fields(std::string_view encoded) {
     const std::string_view name = take_sized(encoded);
     fields_.push_back({name, take_sized(encoded)});
   }
+}
+
+std::optional<std::string_view> Fields::look_up(std::string_view encoded, std::string_view name) {
+  while (!encoded.empty()) {
+    const std::string_view each = take_sized(encoded), content = take_sized(encoded);
+    // Names often differ only at their ends, and this spares most of them a call of memcmp.
+    if (each.size() == name.size() && (name.empty() || each.back() == name.back()) && each == name)
+      return content;
+  }
+  return std::nullopt;
 }
 
 Fields::Field* Fields::find(std::string_view name) {
@@ -57,11 +66,13 @@ bool Fields::set(std::string_view name, std::optional<std::string_view> content)
 }
 
 std::string Fields::encode() const {
-  std::string encoded;
-  for (const Field& field : fields_) {
-    if (!field.content) continue;
-    append_sized(encoded, field.name);
-    append_sized(encoded, *field.content);
+  std::size_t bytes = 0;
+  for (const auto& [name, content] : fields_)
+    bytes += content ? 2 * size_bytes + name.size() + content->size() : 0;
+  std::string encoded(bytes, '\0');
+  char* out = encoded.data();
+  for (const auto& [name, content] : fields_) {
+    if (content) out = put_sized(put_sized(out, name), *content);
   }
   return encoded;
 }

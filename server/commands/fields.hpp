@@ -25,6 +25,10 @@ class Fields {
   /// Throws CommandError if the value is malformed.
   explicit Fields(std::string_view encoded);
 
+  /// Returns one field's content. It reads only as far as that field, and allocates nothing.
+  [[nodiscard]] static std::optional<std::string_view> look_up(std::string_view encoded,
+                                                               std::string_view name);
+
   [[nodiscard]] const std::vector<Field>& all() const { return fields_; }
   [[nodiscard]] std::optional<std::string_view> get(std::string_view name);
   /// Sets a field, or erases it if `content` is nullopt. Returns whether the field existed.

@@ -1,4 +1,4 @@
-// server/commands/hashes.cpp – the commands on hashes. Each decodes the whole hash, and a change writes it all.
+// server/commands/hashes.cpp – the commands on hashes. A change decodes the whole hash, and writes it all.
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -13,6 +13,11 @@ namespace geolru::server {
 namespace {
 
 Fields fields_of(Call& call) { return Fields{call.draft().value(Type::hash).value_or("")}; }
+
+/// Returns the content of the field that the command names first.
+std::optional<std::string_view> named_field(Call& call) {
+  return Fields::look_up(call.draft().value(Type::hash).value_or(""), call.arguments[2]);
+}
 
 void store_fields(Call& call, const Fields& fields) {
   std::string encoded = fields.encode();
@@ -44,7 +49,7 @@ void hmset(Call& call) {
 
 void hsetnx(Call& call) {
   require_conditional_writes(call);
-  const bool is_absent = !fields_of(call).get(call.arguments[2]);
+  const bool is_absent = !named_field(call);
   call.reply.integer(is_absent ? set_fields(call) : 0);
 }
 
@@ -80,9 +85,15 @@ void hincrbyfloat(Call& call) {
   call.reply.bulk(text);
 }
 
-/// Replies with the content of each field that the command names.
-void reply_contents(Call& call) {
+void hget(Call& call) {
+  const std::optional<std::string_view> content = named_field(call);
+  (call.draft().exists() ? call.node.metrics.hits : call.node.metrics.misses).add();
+  content ? call.reply.bulk(*content) : call.reply.null();
+}
+
+void hmget(Call& call) {
   Fields fields = read_fields(call);
+  call.reply.array(call.arguments.size() - 2);
   std::size_t bytes = 0;
   for (const std::string_view name : call.arguments.subspan(2)) {
     const std::optional<std::string_view> content = fields.get(name);
@@ -91,11 +102,6 @@ void reply_contents(Call& call) {
     bytes += content.value_or("").size();
     content ? call.reply.bulk(*content) : call.reply.null();
   }
-}
-
-void hmget(Call& call) {
-  call.reply.array(call.arguments.size() - 2);
-  reply_contents(call);
 }
 
 template <bool HasNames, bool HasContents>
@@ -152,8 +158,8 @@ void hrandfield(Call& call) {
   }
 }
 
-void hexists(Call& call) { call.reply.integer(fields_of(call).get(call.arguments[2]).has_value()); }
-void hstrlen(Call& call) { call.reply.integer(fields_of(call).get(call.arguments[2]).value_or("").size()); }
+void hexists(Call& call) { call.reply.integer(named_field(call).has_value()); }
+void hstrlen(Call& call) { call.reply.integer(named_field(call).value_or("").size()); }
 void hlen(Call& call) { call.reply.integer(fields_of(call).all().size()); }
 void hset(Call& call) { call.reply.integer(set_fields(call)); }
 
@@ -161,7 +167,7 @@ void hset(Call& call) { call.reply.integer(set_fields(call)); }
 
 std::span<const Command> hash_commands() {
   static constexpr auto commands = std::to_array<Command>({
-      reading("hget", 3, reply_contents),
+      reading("hget", 3, hget),
       reading("hmget", -3, hmget),
       reading("hgetall", 2, list_fields<true, true>),
       reading("hkeys", 2, list_fields<true, false>),
