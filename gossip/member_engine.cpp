@@ -404,7 +404,7 @@ SavedState MemberEngine::save(Now now) {
   SavedState saved = replication_.restoration.save(now);
   // Records that this node holds its whole share of the region's keys, unless it has evicted values. Without
   // that record, the neighbours offer the share again after the restart.
-  if (!replication_.replica.has_evicted()) saved.share = replication_.handover_receiver.held_share();
+  if (!store_.has_evicted()) saved.share = replication_.handover_receiver.held_share();
   replication_.replica.completeness().review(now, saved.was_confirmed);
   saved.holds_all = replication_.replica.completeness().holds_all();
   return saved;

@@ -30,6 +30,7 @@ class CopyBudget {
         shards_{shards} {}
 
   KeptBudget kept;
+  std::atomic<bool> has_evicted{false};  ///< Some shard has evicted an entry.
 
   /// Returns the entry's part of the capacity in bytes, or its part of the maximum number of entries if that
   /// is more.
@@ -73,6 +74,8 @@ class Copies {
  public:
   Copies(const ShardOptions& options, const Index& index, CopyBudget& budget)
       : budget_{budget}, options_{options}, index_{index} {}
+
+  [[nodiscard]] CopyBudget& shared() { return budget_; }
 
   /// Sets which nodes of the region own which keys. Null means that no neighbour shares the keys.
   void set_owners(std::shared_ptr<const Owners> owners) {

@@ -137,7 +137,7 @@ class Evictor {
   bool evict_copy(const Block* spare, WallMs now, Reap reap, Evict evict);
   /// Counts an eviction. Public because the shard also evicts entries itself, during compaction.
   void note_eviction() {
-    ++evictions_;
+    if (++evictions_ == 1) copies_.shared().has_evicted.store(true, std::memory_order_relaxed);
     copies_.note_turnover(kept_.entries());
   }
   /// Called when the index has a new table.

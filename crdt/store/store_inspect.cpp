@@ -118,6 +118,8 @@ StoreStats StoreCore::stats() {
   return sum;
 }
 
+bool StoreCore::has_evicted() const { return copy_budget_->has_evicted.load(std::memory_order_relaxed); }
+
 std::size_t StoreCore::kept_percent() const { return copy_budget_->kept.percent(); }
 
 std::uint64_t StoreCore::matches(std::string_view prefix) {

@@ -155,7 +155,7 @@ void HandoverSender::begin_walk() {
   if (!members.empty() && (!needy.empty() || !gone.empty())) {
     Walk walk{.before = {settled_, store_.self(), options_.copies},
               .after = {members, store_.self(), options_.copies},
-              .keeps_idle_values = ownership_.is_draining() && options_.saves_store && replica_.has_evicted(),
+              .keeps_idle_values = ownership_.is_draining() && options_.saves_store && store_.has_evicted(),
               .replaces_all = gone.size() == settled_.size(),
               .only_adds = gone.empty()};
     Members gaining = members;

@@ -99,13 +99,11 @@ class Replica : Component {
   /// Returns the newest such write of each origin since the last call.
   [[nodiscard]] Stamps take_late_writes() { return std::exchange(late_writes_, {}); }
   /// Returns a counter that rises whenever this node learns of a write without keeping its value. It is zero
-  /// only if the node has every value that it was ever sent, unless has_evicted().
+  /// only if the node has every value that it was ever sent, unless its store has evicted.
   [[nodiscard]] std::uint64_t values_lacked() const {
     return values_stubbed_ + stats_.values_dropped_by_resync + (options_.restart.restored ? 1 : 0);
   }
   [[nodiscard]] Completeness& completeness() { return completeness_; }
-  /// Returns true if the store has ever been full.
-  [[nodiscard]] bool has_evicted() { return has_evicted_ = has_evicted_ || store_.stats().evictions != 0; }
 
   // -- Watermarks ------------------------------------------------------------------------------------
 
@@ -168,7 +166,6 @@ class Replica : Component {
   Stamps expected_gc_horizons_;
   Stamps late_writes_;
   std::uint64_t values_stubbed_ = 0;
-  bool has_evicted_ = false;
   SteadyMs store_updated_at_{};  // When the store was last given the watermarks.
 };
 

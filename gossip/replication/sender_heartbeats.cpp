@@ -127,7 +127,7 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
   if (link.speaks_spares()) {
     const std::uint64_t lacked = replica_.values_lacked();
     heartbeat.lacks_values =
-        std::exchange(heartbeats_[link].values_lacked, lacked) != lacked || replica_.has_evicted();
+        std::exchange(heartbeats_[link].values_lacked, lacked) != lacked || store_.has_evicted();
   }
   // Echoing the peer's last heartbeat tells the peer that all records before it were accepted. So omit the
   // echo while the message that refuses one of them is still waiting to be sent.
