@@ -59,6 +59,9 @@ if cpp.has_header('valgrind/callgrind.h')
     dependencies : [lib_dep, leveldb_dep, threads_dep, xxhash_dep], include_directories : root_inc,
     implicit_include_directories : false, build_by_default : false)
 endif
+if hiredis_dep.found()
+  bench_targets += executable('bench-clients', 'clients_main.cpp', dependencies : hiredis_dep, build_by_default : false)
+endif
 nfq_dep = dependency('libnetfilter_queue', required : false)
 if nfq_dep.found()
   bench_targets += executable('bench-delay', 'replication/delay_main.cpp', dependencies : nfq_dep,

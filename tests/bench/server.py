@@ -6,15 +6,11 @@
 The peer is --peer, else valkey-server on PATH, else Valkey from conda-forge if micromamba is installed, else
 Debian's Redis. Both servers replicate to a second process, whose time is not counted. They take turns, and
 the table has the medians of the rounds.
-
-A second table has the wall time of atomic commands. There, three servers of one region confirm each write,
-and the peer has two replicas, for which it does not wait. In a third, it waits for both after each pipeline.
 """
 import argparse
 import contextlib
 import dataclasses
 import pathlib
-import selectors
 import shutil
 import signal
 import socket
@@ -121,49 +117,7 @@ def request_time(command: str, pipeline: int, keys: int) -> Callable[[Subject], 
     return measure
 
 
-def wall_time(words: list[str], clients: int, pipeline: int, keys: int) -> Callable[[Subject], float]:
-    requests = max(keys // 5 // 800, 1) * 800
-
-    def measure(subject: Subject) -> float:
-        began = time.monotonic()
-        subprocess.run(["redis-benchmark", "-h", "127.0.0.1", "-p", str(subject.port), "-q", "-r",
-                        str(keys // 10), "-c", str(clients), "-P", str(pipeline), "-n", str(requests),
-                        *words], check=True, stdout=subprocess.DEVNULL)
-        return (time.monotonic() - began) / requests * 1e9
-    return measure
-
-
-def waited_time(clients: int, pipeline: int, keys: int, peer: Subject) -> Callable[[Subject], float]:
-    """Measures INCR with a client of its own, since redis-benchmark cannot end a pipeline with WAIT."""
-    pipelines = max(keys // 10 // pipeline // clients, 1)
-
-    def measure(subject: Subject) -> float:
-        wait = [b"WAIT 2 0\r\n"] if subject is peer else []
-        with contextlib.ExitStack() as stack, selectors.DefaultSelector() as selector:
-            began = time.monotonic()
-            for number in range(clients):
-                client = stack.enter_context(socket.create_connection(("127.0.0.1", subject.port)))
-                lines = [b"*2\r\n$4\r\nINCR\r\n$9\r\nw:%03d:%03d\r\n" % (number, i)
-                         for i in range(pipeline)] + wait
-                selector.register(client, selectors.EVENT_READ,
-                                  [client, b"".join(lines), pipelines * len(lines)])
-                client.sendall(b"".join(lines))
-            while selector.get_map():
-                for key, _ in selector.select():
-                    client, request, _ = key.data
-                    replies = client.recv(1 << 16)
-                    if not replies or b"-" in replies:
-                        sys.exit(f"INCR failed: {replies!r}")
-                    key.data[2] -= replies.count(b"\n")
-                    if key.data[2] == 0:
-                        selector.unregister(client)
-                    elif replies.endswith(b"\n") and key.data[2] % (pipeline + len(wait)) == 0:
-                        client.sendall(request)
-            return (time.monotonic() - began) / (clients * pipelines * pipeline) * 1e9
-    return measure
-
-
-def compare_plain(subjects: list[Subject], keys: int, rounds: int) -> None:
+def compare(subjects: list[Subject], keys: int, rounds: int) -> None:
     for subject in subjects:
         subject.settle()
     print("| measure | geolru-server | peer | ratio |\n| --- | --- | --- | --- |")
@@ -173,21 +127,6 @@ def compare_plain(subjects: list[Subject], keys: int, rounds: int) -> None:
         for pipeline in (1, 16, 64):
             print_row(f"{command}, pipeline of {pipeline}, ns", request_time(command, pipeline, keys),
                       subjects, rounds)
-
-
-def compare_atomic(region: list[Subject], peer: Subject, keys: int, rounds: int) -> None:
-    eventually(lambda: all("warm\n1" in each.cli("GEOLRU.HEALTH") for each in region), "the region")
-    eventually(lambda: peer.cli("INFO", "replication").count("state=online") == 2, "the replicas")
-    print("\n| wall time | three servers | peer with two replicas | ratio |\n| --- | --- | --- | --- |")
-    for words in (["SET", "key:__rand_int__", "value"], ["INCR", "counter:__rand_int__"],
-                  ["HSET", "hash:__rand_int__", "field", "__rand_int__"]):
-        for clients, pipeline in ((50, 16), (1, 100)):
-            print_row(f"{words[0]}, {clients} × pipeline of {pipeline}, ns",
-                      wall_time(words, clients, pipeline, keys), [region[0], peer], rounds)
-    print("\n| wall time | three servers | peer with WAIT 2 | ratio |\n| --- | --- | --- | --- |")
-    for clients, pipeline in ((50, 16), (1, 100)):
-        print_row(f"INCR, {clients} × pipeline of {pipeline}, ns", waited_time(clients, pipeline, keys, peer),
-                  [region[0], peer], rounds)
 
 
 def print_row(name: str, measure: Callable[[Subject], float], subjects: list[Subject], rounds: int) -> None:
@@ -206,7 +145,6 @@ def main() -> None:
     parser.add_argument("--peer", type=pathlib.Path, help="path of valkey-server or redis-server")
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--only", choices=["plain", "atomic"])
     arguments = parser.parse_args()
     build = arguments.build.resolve()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # Unwinds, which ends the servers.
@@ -217,18 +155,12 @@ def main() -> None:
         peer = str(arguments.peer.absolute()) if arguments.peer else find_peer(build, folder)
         subprocess.run([peer, "--version"], check=True)
         geolru = [str(build / "server/geolru-server"), "--capacity", "1GiB", "--log-level", "error"]
-        for table in [arguments.only] if arguments.only else ["plain", "atomic"]:
-            link = f"127.0.0.1:{stack.enter_context(reserved_port())}"
-            ours = [start(*geolru, "--region", "eu", "--listen", link)]
-            theirs = start(peer, "--save", "", "--repl-diskless-sync-delay", "0", "--dbfilename", table)
-            for region in ["us"] if table == "plain" else ["eu", "eu"]:
-                ours.append(start(*geolru, "--region", region, "--listen", "127.0.0.1:0", "--seed", link))
-                start(peer, "--save", "", "--replicaof", "127.0.0.1", str(theirs.port))
-            if table == "plain":
-                compare_plain([ours[0], theirs], arguments.keys, arguments.rounds)
-            else:
-                compare_atomic(ours, theirs, arguments.keys, arguments.rounds)
-            stack.close()
+        link = f"127.0.0.1:{stack.enter_context(reserved_port())}"
+        ours = start(*geolru, "--region", "eu", "--listen", link)
+        theirs = start(peer, "--save", "", "--repl-diskless-sync-delay", "0", "--dbfilename", "primary")
+        start(*geolru, "--region", "us", "--listen", "127.0.0.1:0", "--seed", link)
+        start(peer, "--save", "", "--replicaof", "127.0.0.1", str(theirs.port))
+        compare([ours, theirs], arguments.keys, arguments.rounds)
 
 
 if __name__ == "__main__":

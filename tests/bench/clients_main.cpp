@@ -1,0 +1,146 @@
+// tests/bench/clients_main.cpp – the clients of tests/bench/server_cost.py.
+//
+// Usage: bench-clients SEED CLIENTS MILLISECONDS KEYS PORT... < OPERATIONS
+//
+// Each line of the input is an operation, and a client draws one at random whenever it is idle. An operation's
+// steps end with `|`, and the client awaits each step's replies. The commands of a step end with `;`. A word that
+// ends with `#` gets the operation's key there, which is a random number below KEYS.
+// The output is the number of operations, and their median and 99th percentile in microseconds.
+#include <hiredis/hiredis.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <iostream>
+#include <memory>
+#include <random>
+#include <sstream>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+namespace {
+
+using Clock = std::chrono::steady_clock;
+using Words = std::vector<std::string>;
+using Step = std::vector<Words>;
+using Operation = std::vector<Step>;
+
+Words split(const std::string& text, char end) {
+  Words parts;
+  std::istringstream stream{text};
+  for (std::string part; std::getline(stream >> std::ws, part, end);) parts.push_back(part);
+  return parts;
+}
+
+Operation parse(const std::string& line) {
+  Operation operation;
+  for (const std::string& text : split(line, '|')) {
+    Step& step = operation.emplace_back();
+    for (const std::string& command : split(text, ';')) step.push_back(split(command, ' '));
+  }
+  return operation;
+}
+
+class Client {
+ public:
+  explicit Client(int port) : context_{redisConnect("127.0.0.1", port), redisFree} { check(context_->err); }
+
+  [[nodiscard]] int descriptor() const { return context_->fd; }
+  [[nodiscard]] double microseconds() const {
+    return std::chrono::duration<double, std::micro>{Clock::now() - began_}.count();
+  }
+
+  void begin(const Operation& operation, std::uint64_t key) {
+    operation_ = &operation;
+    key_ = std::to_string(key);
+    step_ = 0;
+    began_ = Clock::now();
+    send_step();
+  }
+
+  /// Reads what has arrived. Returns true once the operation is over.
+  bool advance() {
+    check(redisBufferRead(context_.get()));
+    for (; awaited_ != 0; --awaited_) {
+      void* read = nullptr;
+      check(redisGetReplyFromReader(context_.get(), &read));
+      const std::unique_ptr<redisReply, void (*)(void*)> reply{static_cast<redisReply*>(read),
+                                                               freeReplyObject};
+      if (!reply) return false;
+      if (reply->type == REDIS_REPLY_ERROR) throw std::runtime_error{reply->str};
+    }
+    if (++step_ == operation_->size()) return true;
+    send_step();
+    return false;
+  }
+
+ private:
+  void check(int status) const {
+    if (status != REDIS_OK) throw std::runtime_error{context_->errstr};
+  }
+
+  void send_step() {
+    for (Words words : (*operation_)[step_]) {
+      std::vector<const char*> arguments;
+      for (std::string& word : words) {
+        if (word.ends_with('#')) word.replace(word.size() - 1, 1, key_);
+        arguments.push_back(word.c_str());
+      }
+      check(
+          redisAppendCommandArgv(context_.get(), static_cast<int>(words.size()), arguments.data(), nullptr));
+      ++awaited_;
+    }
+    for (int is_sent = 0; is_sent == 0;) check(redisBufferWrite(context_.get(), &is_sent));
+  }
+
+  std::unique_ptr<redisContext, void (*)(redisContext*)> context_;
+  const Operation* operation_ = nullptr;
+  std::string key_;
+  std::size_t step_ = 0, awaited_ = 0;
+  Clock::time_point began_;
+};
+
+void run(const Words& arguments) {
+  std::vector<Operation> operations;
+  for (std::string line; std::getline(std::cin, line);) operations.push_back(parse(line));
+  if (arguments.size() < 5 || operations.empty())
+    throw std::invalid_argument{"too few arguments or operations"};
+  std::mt19937_64 random{std::stoull(arguments[0])};
+  const std::uint64_t keys = std::stoull(arguments[3]);
+  const auto begin = [&](Client& client) {
+    const Operation& operation = operations[random() % operations.size()];
+    client.begin(operation, random() % keys);
+  };
+  std::vector<Client> clients;
+  std::vector<pollfd> polled;
+  for (std::size_t i = 0; i < std::stoul(arguments[1]); ++i) {
+    const Client& client = clients.emplace_back(std::stoi(arguments[4 + i % (arguments.size() - 4)]));
+    polled.push_back({.fd = client.descriptor(), .events = POLLIN, .revents = 0});
+  }
+  const Clock::time_point end = Clock::now() + std::chrono::milliseconds{std::stol(arguments[2])};
+  std::ranges::for_each(clients, begin);
+  std::vector<double> times;
+  for (std::size_t busy = clients.size(); busy != 0;) {
+    if (poll(polled.data(), polled.size(), 60'000) <= 0) throw std::runtime_error{"no server answers"};
+    for (std::size_t i = 0; i < clients.size(); ++i) {
+      if (polled[i].revents == 0 || !clients[i].advance()) continue;
+      times.push_back(clients[i].microseconds());
+      Clock::now() < end ? begin(clients[i]) : static_cast<void>(--busy);
+    }
+  }
+  std::ranges::sort(times);
+  std::printf("%zu %.1f %.1f\n", times.size(), times[times.size() / 2], times[times.size() * 99 / 100]);
+}
+
+}  // namespace
+
+int main(int count, char** arguments) {
+  try {
+    run({arguments + 1, arguments + count});
+  } catch (const std::exception& problem) {
+    std::cerr << "bench-clients: " << problem.what() << '\n';
+    return 1;
+  }
+}
