@@ -112,6 +112,35 @@ TEST_CASE("decide: a search of the region shares its round trip with a claim or 
   }
 }
 
+TEST_CASE("decide: an answer omits a value that the caller has", "[decide]") {
+  Deciders region;
+  const std::string value(20'000, 'v');
+  const auto copies_sent_for = [&](const crdt::Operation& operation) {
+    const std::uint64_t before = region.first.stats().bytes_out;
+    const Decision decision = region.call(region.third, operation);
+    REQUIRE(decision.entry);
+    CHECK(decision.entry->value() == value);
+    CHECK(decision.entry->is_hash());
+    region.wires.run(1s);
+    return (region.first.stats().bytes_out - before) / value.size();
+  };
+  // The stream takes one copy to each neighbour.
+  CHECK(copies_sent_for(
+            {.key = "k", .action = Action::set, .value = value, .ttl = 60s, .entry = {.is_hash = true}}) ==
+        2);
+  CHECK(copies_sent_for({.key = "k", .action = Action::expire, .ttl = 90s}) == 2);
+}
+
+TEST_CASE("decide: a new TTL returns the decider's value, if the caller has an older one", "[decide]") {
+  Deciders region;
+  region.call(region.third, {.key = "k", .action = Action::set, .value = "old", .ttl = hour});
+  region.wires.run(1s);
+  const CallId id = region.begin(region.third, {.key = "k", .action = Action::expire, .ttl = 90s});
+  region.wires.set(region.first, "k", "new");
+  CHECK(value_of(region.await(region.third, id)) == "new");
+  CHECK(region.wires.get(region.third, "k") == "new");
+}
+
 TEST_CASE("decide: a node that is alone in its region decides at once", "[decide]") {
   Wires wires;
   Node& node = wires.add();

@@ -400,3 +400,35 @@ TEST_CASE("region: a burst that is larger than its node is kept by the others", 
   }
   CHECK(found >= values * 95 / 100);
 }
+
+TEST_CASE("region: a known absence is answered before the call returns", "[lib]") {
+  Region region{3, {.copies = 2, .confirm_writes = true}};
+  Cache& cache = *region.nodes()[0];
+  CHECK(eventually([&] {
+    const auto thread = std::make_shared<std::atomic<std::thread::id>>();
+    const std::uint64_t waited = cache.stats().fetch_wait_us;
+    cache.fetch_async("absent",
+                      [thread](const std::optional<Value>&) { *thread = std::this_thread::get_id(); });
+    return *thread == std::this_thread::get_id() && !cache.fetch("absent") &&
+           cache.stats().fetch_wait_us == waited;
+  }));
+}
+
+TEST_CASE("region: hosted callbacks run only when their host asks", "[lib]") {
+  std::atomic<bool> has_rung{false};
+  std::atomic<std::thread::id> thread;
+  Region region{2, patient()};
+  Cache& cache = *region.nodes()[0];
+  cache.host_callbacks([&] { has_rung = true; });
+  // A confirmation that has already arrived is answered during the call.
+  REQUIRE(eventually([&] {
+    thread = std::thread::id{};
+    cache.confirm_async(cache.set("k", "v"), [&](bool) { thread = std::this_thread::get_id(); });
+    return thread == std::thread::id{};
+  }));
+  REQUIRE(eventually([&] { return has_rung.load(); }));
+  std::this_thread::sleep_for(20ms);
+  CHECK(thread == std::thread::id{});
+  cache.run_callbacks();
+  CHECK(thread == std::this_thread::get_id());
+}

@@ -16,19 +16,26 @@ def servers(request):
     return request.getfixturevalue(request.param)
 
 
-def test_a_pipeline_has_the_replies_of_single_commands(servers):
+@pytest.mark.parametrize("is_transaction", [False, True])
+def test_a_pipeline_has_the_replies_of_single_commands(servers, is_transaction):
     print("seed", SEED)
     choose = random.Random(SEED).choice
     kinds = [["INCR"], ["INCR"], ["DECRBY", 3], ["INCRBY", 2**62], ["APPEND", "1"], ["APPEND", "x"],
              ["SET", 5, "NX"], ["SET", 7, "XX", "GET"], ["HSET", "f", 1], ["HINCRBY", "f", 2], ["HDEL", "f"],
-             ["EXPIRE", 500, "NX"], ["EXPIRE", 0], ["PERSIST"], ["GETEX"], ["GETDEL"], ["GET"], ["DEL"]]
+             ["EXPIRE", 500, "NX"], ["EXPIRE", 0], ["PERSIST"], ["GETEX"], ["GETDEL"], ["GET"], ["DEL"],
+             ["EXPIRE", 500], ["PEXPIRE", 900_000]]
     single, clients = servers[0].connect(), [server.connect() for server in servers]
     for _ in range(40):
         some = [choose(kinds) for _ in range(4)]
         steps = [(choose(some), choose("abc")) for _ in range(20)]
         expected = [single(name, f"single:{key}", *rest) for (name, *rest), key in steps]
         commands = [[name, f"piped:{key}", *rest] for (name, *rest), key in steps]
-        assert choose(clients).pipeline(commands) == expected, commands
+        if is_transaction:
+            assert choose(clients).pipeline([["MULTI"], *commands, ["EXEC"]])[-1] == expected, commands
+        else:
+            assert choose(clients).pipeline(commands) == expected, commands
+        for key in "abc":
+            assert abs(single("TTL", f"single:{key}") - single("TTL", f"piped:{key}")) < 200, commands
 
 
 @pytest.mark.parametrize("words", [["INCRBY"], ["HINCRBY", "n"]])
@@ -54,6 +61,27 @@ def test_a_frozen_decider_holds_up_later_commands_but_not_other_keys(region, rel
         is_locked = is_written("lock")
         assert is_locked and not all(map(is_written, keys))
     assert [client.read() for _ in keys] == [1] * len(keys)
+
+
+@pytest.mark.parametrize("release", [["DEL"], ["GETDEL"], ["EXPIRE", 0], ["PEXPIREAT", 1], ["HDEL", "f"]])
+def test_a_transaction_overlaps_its_commands_but_not_a_release(region, release):  # noqa: F811
+    client, other = region[0].connect(), region[0].connect()
+    keys = [f"queued:{release[0]}:{i}" for i in range(90)]
+    locks = [f"lock:{release[0]}:{i}" for i in range(10)]
+    client.pipeline([["HSET", lock, "f", 1] if release[0] == "HDEL" else ["SET", lock, 1] for lock in locks])
+    commands = [words for key in keys for words in (["HSET", key, "f", 1], ["EXPIRE", key, 500])]
+    commands += [[release[0], lock, *release[1:]] for lock in locks]
+
+    def is_written(key):
+        return other("GEOLRU.WHY", key).startswith(b"served")
+
+    client.pipeline([["MULTI"], *commands])
+    with region[1].frozen():
+        client.send(encode("EXEC"))
+        eventually(lambda: any(map(is_written, keys[-25:])))
+        is_locked = all(map(is_written, locks))
+        assert is_locked and not all(map(is_written, keys[:-25]))
+    assert client.read()[:2 * len(keys)] == [1] * 2 * len(keys)
 
 
 def test_a_blocked_wait_takes_no_thread(region):  # noqa: F811
