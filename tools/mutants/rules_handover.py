@@ -38,7 +38,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("hand-over: a leaving node stays for it", "gossip/session/departure.cpp",
      "if (is_handing_over && ", "if (is_handing_over && false && "),
     ("hand-over: a node that has never evicted has no idle values", "gossip/replication/handover_sender.cpp",
-     " && replica_.has_evicted()", ""),
+     " && store_.has_evicted()", ""),
     ("hand-over: a miss asks the draining owner", "gossip/fetch/sources.cpp",
      "  add(cluster_.ownership.draining_owner(hash));\n", ""),
     ("identity: members that share one count by their origins", OWNERSHIP,
