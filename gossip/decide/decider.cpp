@@ -152,12 +152,11 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
   // Nothing is written until a large value is complete. The first part tests the condition, to fail early.
   const bool is_partial = upload.size() < request.large_bytes;
   if (is_partial) operation.action = crdt::Operation::Action::keep;
-  const bool expires = operation.action == crdt::Operation::Action::expire && link != nullptr;
-  const std::optional<crdt::Outgoing> before =
-      expires ? store_.peek(store_.hash(operation.key)) : std::nullopt;
-  const std::string_view known = before && before->block && before->meta.stamp == request.known
-                                     ? before->block->value()
-                                     : operation.value;
+  // The caller has the value that it writes. For a new TTL, it has only the value of its own record.
+  const bool expires = operation.action == crdt::Operation::Action::expire;
+  const auto before = expires && link != nullptr ? store_.peek(store_.hash(operation.key)) : std::nullopt;
+  std::string_view known = expires ? std::string_view{} : operation.value;
+  if (before && before->block && before->meta.stamp == request.known) known = before->block->value();
   Decision result{.outcome = Outcome::kept};
   const crdt::OnBehalf on_behalf{!request.asker.is_local() || Outbox::is_for_follower(request.asker.id)};
   if (!is_partial || request.offset == 0) result = store_.execute(operation, how, now.wall);

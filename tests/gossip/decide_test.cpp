@@ -135,7 +135,8 @@ TEST_CASE("decide: a new TTL returns the decider's value, if the caller has an o
   Deciders region;
   region.call(region.third, {.key = "k", .action = Action::set, .value = "old", .ttl = hour});
   region.wires.run(1s);
-  const CallId id = region.begin(region.third, {.key = "k", .action = Action::expire, .ttl = 90s});
+  const CallId id = region.begin(
+      region.third, {.key = "k", .action = Action::expire, .value = GENERATE("", "new"), .ttl = 90s});
   region.wires.set(region.first, "k", "new");
   CHECK(value_of(region.await(region.third, id)) == "new");
   CHECK(region.wires.get(region.third, "k") == "new");
