@@ -72,8 +72,8 @@ def test_a_long_pipeline_lets_another_client_go_in_between(world):
     busy("HSET", "hash", *(word for number in range(1_000) for word in (number, 1)))
     other("PING")
     with server.frozen():
-        busy.send(encode("HGET", "hash", 7) * 1_500 + encode("GET", "between"))
-    assert busy.read() == b"1"
+        busy.send(encode("HLEN", "hash") * 1_500 + encode("GET", "between"))
+    assert busy.read() == 1_000
     with server.frozen():
         other.send(encode("SET", "between", "yes"))
     assert [busy.read() for _ in range(1_500)][-1] == b"yes"
