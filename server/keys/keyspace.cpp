@@ -112,10 +112,10 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
                                                          Lifetime lifetime) const {
   AtomicOptions options = swap_for(key, draft).second;
   options.set = options_for(database_of(key), lifetime, {});
-  return {{.kind = added ? EntryChange::Kind::increment : EntryChange::Kind::expire,
-           .keeps_ttl = lifetime.kind == Lifetime::Kind::kept,
-           .amount = added.value_or(0),
-           .is_unconditional = true},
+  return {EntryChange{.kind = added ? EntryChange::Kind::increment : EntryChange::Kind::expire,
+                      .keeps_ttl = lifetime.kind == Lifetime::Kind::kept,
+                      .amount = added.value_or(0),
+                      .is_unconditional = true},
           std::move(options)};
 }
 
