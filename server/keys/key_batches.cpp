@@ -27,15 +27,27 @@ void KeyBatches::propose(const std::string& key, const Draft& draft, bool confir
   Batch& batch = entry->second;
   batch.members.push_back(std::move(done));
   batch.confirms = batch.confirms || confirms;
-  if (is_new) return send(entry, draft);
-  batch.draft.emplace(draft, batch.bytes);
+  if (!is_new) {
+    batch.draft.emplace(draft, batch.bytes);
+    return;
+  }
+  try {
+    send(entry, draft);
+  } catch (const std::exception&) {
+    batches_.erase(entry);
+    throw;
+  }
 }
 
 void KeyBatches::send_due() {
   for (const Batches::iterator entry : std::exchange(due_, {})) {
     Batch& batch = entry->second;
     if (const std::optional<Draft> draft = std::exchange(batch.draft, std::nullopt)) {
-      send(entry, *draft);
+      try {
+        send(entry, *draft);
+      } catch (const std::exception&) {
+        on_answer(entry, {.outcome = Decided::Outcome::unreachable});
+      }
       continue;
     }
     // This swap changes nothing, and only ends the reservation.
@@ -48,16 +60,12 @@ void KeyBatches::send_due() {
 void KeyBatches::send(Batches::iterator batch, const Draft& draft) {
   const std::string key = batch->first;  // An immediate answer may erase the batch.
   batch->second.is_sent = true;
-  try {
-    auto [change, options] = keyspace_.swap_for(key, draft);
-    change.turn = batch->second.turn;
-    options.confirm = batch->second.confirms;
-    cache_.swap_async(
-        key, draft.seen(), change, [this, batch](Swapped answer) { on_answer(batch, std::move(answer)); },
-        options);
-  } catch (const std::exception&) {
-    on_answer(batch, {.outcome = Decided::Outcome::unreachable});
-  }
+  auto [change, options] = keyspace_.swap_for(key, draft);
+  change.turn = batch->second.turn;
+  options.confirm = batch->second.confirms;
+  cache_.swap_async(
+      key, draft.seen(), change, [this, batch](Swapped answer) { on_answer(batch, std::move(answer)); },
+      options);
 }
 
 void KeyBatches::on_answer(Batches::iterator batch, Swapped answer) {
