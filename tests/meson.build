@@ -71,6 +71,7 @@ crdt_tests = files(
   'crdt/store_admission_test.cpp',
   'crdt/store_bounds_test.cpp',
   'crdt/read_copies_test.cpp',
+  'crdt/key_lists_test.cpp',
   'crdt/store_confirm_test.cpp',
   'crdt/store_copies_test.cpp',
   'crdt/store_drain_test.cpp',

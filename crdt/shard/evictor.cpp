@@ -18,7 +18,8 @@ constexpr std::uint32_t protection_max = 4 * arrivals_per_regret;
 constexpr std::size_t spare_sample_size = 64;
 constexpr std::size_t spare_min = 4;
 constexpr std::size_t spare_groups_max = 256;
-/// A sample's result is reused for one offer in this many entries. So few values cannot use up the 4 in 64.
+/// One sample answers as many offers as the shard has entries, divided by this number. That is too few offers to
+/// use up the spare entries that the sample has found.
 constexpr std::size_t spare_verdict_share = 128;
 
 }  // namespace

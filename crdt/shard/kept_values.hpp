@@ -52,7 +52,9 @@ class KeptValues {
   }
 
   /// Must be called before `on_put`. Throws std::bad_alloc.
-  void prepare() { skipped_.resize(index_.groups()); }
+  void prepare() {
+    if (skipped_.empty()) skipped_.resize(index_.groups());
+  }
   void on_put(const Index::Cell& cell, bool is_kept) {
     cell.block()->set_kept(is_kept);
     count(*cell.block(), 1);

@@ -283,12 +283,13 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
     cell = index_.insert(write.place, put);
     evictor_.copies().note_turnover(evictor_.kept().entries(), put);
   }
-  if (options_.lists != nullptr) [[unlikely]]
+  // The overwrite of an unlisted key changes nothing that the lists track.
+  if (options_.lists != nullptr && (!known.cell || options_.lists->may_match(put->key()))) [[unlikely]]
     match_lists(cell);
   return put;
 }
 
-[[gnu::noinline]] void Shard::match_lists(const Index::Cell& cell) {
+[[gnu::noinline]] void Shard::match_lists(Index::Cell cell) {
   const KeyRules::Row* const row = options_.lists->find(cell.block()->key());
   if (row != nullptr) ++matches[row->number];
   evictor_.kept().on_put(cell, row != nullptr && row->is_kept && !is_large(*cell.block()));

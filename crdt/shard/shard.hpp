@@ -190,7 +190,7 @@ class Shard {
     next_confirmed_.resize(index_.next_cells());
     confirmed_.resize(index_.cells());
   }
-  void confirm(const Index::Cell& cell, Place place, Confirming part);
+  void confirm(Index::Cell cell, Place place, Confirming part);
   void forget_confirmed() {
     confirmed_ = std::vector<Confirming>{};
     next_confirmed_ = std::vector<Confirming>{};
@@ -313,7 +313,7 @@ class Shard {
   void note_came(const Stub& write);
   void put_stub(const Stub& stub, KeyHash hash, Known known, Streams who);
   Block* put_block(const Stub& write, const Known& known, BlockRef block, Use before, Streams who);
-  void match_lists(const Index::Cell& cell);
+  void match_lists(Index::Cell cell);
   void make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch);
   bool make_trace(const Index::Cell& cell, Absence absence, WallMs now);
   [[nodiscard]] const Block* unless_hidden(const Block& block, WallMs now);

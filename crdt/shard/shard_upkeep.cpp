@@ -88,7 +88,7 @@ bool Shard::sweep(WallMs now, std::size_t looks) {
   return ends_round && ledger_.is_sifted();
 }
 
-[[gnu::noinline]] void Shard::confirm(const Index::Cell& cell, Place place, Confirming part) {
+[[gnu::noinline]] void Shard::confirm(Index::Cell cell, Place place, Confirming part) {
   confirmed_[index_.number_of(cell)] = part;
   if (const auto copy = index_.next_number_of(cell, place)) next_confirmed_[*copy] = part;
 }

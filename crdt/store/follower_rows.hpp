@@ -43,7 +43,7 @@ class FollowerRows {
   /// Queues invalidations for the followers that have the key. Called for every write, even a losing one.
   void record_came(const Meta& meta) noexcept {
     if (has_holders_.load(std::memory_order_relaxed)) [[unlikely]]
-      notify(meta);
+      notify(Meta{meta});  // The copy lets the caller's record stay in registers.
   }
   void all_keys_came() noexcept;
   [[nodiscard]] bool has_notices() const { return has_notices_; }

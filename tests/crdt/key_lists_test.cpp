@@ -1,0 +1,26 @@
+#include <string>
+#include <vector>
+
+#include "crdt/key_rules.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+TEST_CASE("key lists: the filter passes every listed key, and few others", "[key_rules]") {
+  const std::vector<std::string> prefixes{"r:", "row:", "session:", "a prefix of more than a word:"};
+  for (std::size_t first = 0; first < prefixes.size(); ++first) {
+    KeyRules rules;
+    for (std::size_t i = first; i < prefixes.size(); ++i) REQUIRE(rules.add(prefixes[i], KeyRule::session));
+    for (std::size_t i = first; i < prefixes.size(); ++i) {
+      for (std::size_t more = 0; more < 10; ++more)
+        REQUIRE(rules.of(prefixes[i] + std::string(more, 'x')) == KeyRule::session);
+    }
+    int passed = 0;
+    for (int i = 0; i < 1'000; ++i) passed += rules.may_match(std::to_string(i) + ":unlisted") ? 1 : 0;
+    REQUIRE(passed < 100);
+  }
+}
+
+}  // namespace
+}  // namespace geolru::crdt
