@@ -57,6 +57,7 @@ std::optional<std::chrono::milliseconds> Cache::ttl(std::string_view key) const 
   const crdt::LookupKey prepared = store.prepare_write(key);
   const crdt::Written written = store.set(prepared, value, ttl, clock.now());
   permit.release();
+  store.samples().note_write(key, written.stamp.hlc);
   on_write(written);
   if (confirms_writes) [[unlikely]]
     confirm(token_of(written.stamp));
@@ -70,7 +71,6 @@ WriteToken Cache::set(std::string_view key, std::string_view value) {
   Impl& cache = impl();
   if (!cache.sets_inline) [[unlikely]]
     return set(key, value, SetOptions{});
-  cache.store.samples().note_write(key);
   return cache.set(key, value, cache.policy.plain_ttl());
 }
 
@@ -79,9 +79,9 @@ WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions o
   check_value(value);
   Impl& cache = impl();
   cache.policy.check(options);
-  cache.store.samples().note_write(key);
   if (cache.sets_inline && cache.policy.is_plain(options)) [[likely]]
     return cache.set(key, value, cache.policy.plain_ttl(options));
+  cache.store.samples().note_write(key);
   return Impl::token_of(cache.role().set(std::array{std::pair{key, value}}, options));
 }
 

@@ -51,6 +51,11 @@ class CallSamples {
   void note_write(std::string_view key) noexcept {
     if (wants(write)) add(write, key);
   }
+  /// The same for a write whose stamp can be the serial number, which spares the thread's count.
+  void note_write(std::string_view key, Hlc stamp) noexcept {
+    if (wants(write, static_cast<std::uint32_t>(stamp.raw * mix_step >> 32))) [[unlikely]]
+      add(write, key);
+  }
 
   /// Passes on the samples since the last call. Only one thread may call it at a time.
   void take(SteadyMs now, const std::function<void(const Sample&)>& visit);
