@@ -71,13 +71,15 @@ gossip::FetchRequest Core::fetch_request(const Miss& miss, bool loads) {
           .load_time = load_time.average(),
           .kind = gossip::kind_of_key(miss.key),
           .is_look = miss.is_look,
-          .expects_confirmed =
-              (confirms_writes || miss.options.expects_confirmed) && !loads && !miss.options.rewrites};
+          .expects_confirmed = !loads && expects_confirmed(miss)};
+}
+
+bool Core::expects_confirmed(const Miss& miss) const {
+  return (confirms_writes || miss.options.expects_confirmed) && !miss.options.rewrites;
 }
 
 bool Core::knows_absent(const Miss& miss) {
-  if (!(confirms_writes || miss.options.expects_confirmed) || miss.options.rewrites || role().has_member())
-    return false;
+  if (!expects_confirmed(miss) || role().has_member()) return false;
   bool is_absent = false;
   const auto ask = [&, hash = store.hash(miss.key)](gossip::Engine& engine, gossip::Now now) {
     is_absent = engine.knows_absent(now, hash);
