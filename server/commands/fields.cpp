@@ -11,11 +11,16 @@ namespace {
 constexpr std::size_t size_bytes = 4;
 constexpr std::size_t searches_without_index_max = 16;
 
-std::string_view take_sized(std::string_view& rest) {
+[[noreturn]] void refuse_malformed() {
+  throw CommandError{"ERR the stored hash is malformed; delete the key"};
+}
+
+[[gnu::always_inline]] inline std::string_view take_sized(std::string_view& rest) {
   const auto byte = [&](std::size_t i) { return std::size_t{static_cast<unsigned char>(rest[i])} << 8 * i; };
-  const std::size_t size = rest.size() < size_bytes ? 0 : byte(0) | byte(1) | byte(2) | byte(3);
-  if (rest.size() < size_bytes + size) throw CommandError{"ERR the stored hash is malformed; delete the key"};
-  const std::string_view bytes = rest.substr(size_bytes, size);
+  if (rest.size() < size_bytes) refuse_malformed();
+  const std::size_t size = byte(0) | byte(1) | byte(2) | byte(3);
+  if (rest.size() < size_bytes + size) refuse_malformed();
+  const std::string_view bytes{rest.data() + size_bytes, size};
   rest.remove_prefix(size_bytes + size);
   return bytes;
 }

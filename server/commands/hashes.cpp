@@ -26,9 +26,13 @@ void store_fields(Call& call, const Fields& fields) {
   encoded.empty() ? call.draft().erase(true) : call.draft().amend(Type::hash, std::move(encoded));
 }
 
+void count_read(Call& call) {
+  (call.draft().exists() ? call.node.metrics.hits : call.node.metrics.misses).add();
+}
+
 Fields read_fields(Call& call) {
   Fields fields = fields_of(call);
-  (call.draft().exists() ? call.node.metrics.hits : call.node.metrics.misses).add();
+  count_read(call);
   return fields;
 }
 
@@ -87,7 +91,7 @@ void hincrbyfloat(Call& call) {
 
 void hget(Call& call) {
   const std::optional<std::string_view> content = named_field(call);
-  (call.draft().exists() ? call.node.metrics.hits : call.node.metrics.misses).add();
+  count_read(call);
   content ? call.reply.bulk(*content) : call.reply.null();
 }
 
