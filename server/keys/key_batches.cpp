@@ -4,6 +4,21 @@
 
 namespace geolru::server {
 
+bool KeyBatches::is_stalled(std::string_view key) const {
+  const auto found = batches_.find(key);
+  return found != batches_.end() && found->second.is_stalled;
+}
+
+void KeyBatches::on_tick(Ms now) {
+  for (auto& [key, batch] : batches_) {
+    if (!batch.is_sent) continue;
+    if (!batch.stalls_at) batch.stalls_at = now + keyspace_.atomic_options().timeout.value_or(Ms{}) / 16;
+    if (now < *batch.stalls_at) continue;
+    batch.is_stalled = true;
+    for (const ClientId client : std::exchange(batch.waiting, {})) resume_(client);
+  }
+}
+
 bool KeyBatches::holds_back(ClientId client, std::string_view key) {
   const auto found = batches_.find(key);
   if (found == batches_.end()) return false;
@@ -50,9 +65,7 @@ void KeyBatches::send_due() {
       }
       continue;
     }
-    // This swap changes nothing, and only ends the reservation.
-    if (batch.turn != 0)
-      cache_.swap_async(entry->first, batch.entry, {.turn = batch.turn}, {}, keyspace_.atomic_options());
+    keyspace_.end_reservation(entry->first, batch.entry, batch.turn);
     batches_.erase(entry);
   }
 }

@@ -17,6 +17,7 @@ namespace geolru::server {
 /// proposes the result. All of them share its outcome: after a conflict they all run again, with the key reserved.
 ///
 /// A batch ends with a command that creates or erases the key, since the rules for sessions treat those specially.
+/// Nobody waits behind a swap that has stalled, because a silent decider would then cost two timeouts.
 class KeyBatches {
  public:
   /// `resume` must have a client served before the next call of `send_due`, but not during its own call.
@@ -24,6 +25,8 @@ class KeyBatches {
       : cache_{cache}, keyspace_{keyspace}, resume_{std::move(resume)} {}
 
   [[nodiscard]] bool contains(std::string_view key) const { return batches_.contains(key); }
+  /// Returns true if the key's swap has had no answer for long. Commands on the key then swap by themselves.
+  [[nodiscard]] bool is_stalled(std::string_view key) const;
   /// Returns true if the client must wait for the next batch, and is then resumed.
   [[nodiscard]] bool holds_back(ClientId client, std::string_view key);
   /// Returns the changes so far, on which the next command must run, or null.
@@ -34,6 +37,8 @@ class KeyBatches {
   [[nodiscard]] bool has_due() const { return !due_.empty(); }
   /// Proposes the batches that have formed since the last call.
   void send_due();
+  /// Resumes the clients behind each swap that has had no answer for a sixteenth of its timeout.
+  void on_tick(Ms now);
 
  private:
   struct Batch {
@@ -41,7 +46,8 @@ class KeyBatches {
     std::vector<ClientId> waiting;
     std::optional<Draft> draft;
     std::size_t bytes = 0;  // Of `draft`.
-    bool confirms = false, is_sent = false;
+    bool confirms = false, is_sent = false, is_stalled = false;
+    std::optional<Ms> stalls_at;
     // After a conflict: the reservation, and the decider's entry.
     std::uint64_t turn = 0;
     std::optional<FetchedEntry> entry;

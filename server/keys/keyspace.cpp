@@ -96,27 +96,37 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
                      .is_save = draft.is_save()};
   if (change.kind == EntryChange::Kind::amend || change.kind == EntryChange::Kind::set)
     change.value = *draft.value(draft.type());
-  AtomicOptions options = atomic_options_;
+  AtomicOptions options = options_of_swap(draft, change.value.size());
   options.set = options_for(database_of(key), draft.lifetime(), draft.tags());
   options.set.is_hash = draft.type() == Type::hash;
   if (const Lifetime lifetime = draft.lifetime(); lifetime.ends_at && lifetime.ttl == rules_.ttl_of(lifetime))
     change.expires = std::chrono::system_clock::time_point{*lifetime.ends_at};
-  // A decider that runs geolru 0.3 rejects large values, so this node may have to decide the write itself.
-  if (std::max(change.value.size(), draft.seen() ? draft.seen()->value.size() : 0) > small_bytes_max)
-    options.alone_if_unreachable = true;
   return {change, std::move(options)};
+}
+
+AtomicOptions Keyspace::options_of_swap(const Draft& draft, std::size_t value_bytes) const {
+  AtomicOptions options = atomic_options_;
+  // A decider that runs geolru 0.3 rejects large values, so this node may have to decide the write itself.
+  if (std::max(value_bytes, draft.seen() ? draft.seen()->value.size() : 0) > small_bytes_max)
+    options.alone_if_unreachable = true;
+  return options;
 }
 
 std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, const Draft& draft,
                                                          std::optional<std::int64_t> added,
                                                          Lifetime lifetime) const {
-  AtomicOptions options = swap_for(key, draft).second;
+  AtomicOptions options = options_of_swap(draft, 0);
   options.set = options_for(database_of(key), lifetime, {});
   return {EntryChange{.kind = added ? EntryChange::Kind::increment : EntryChange::Kind::expire,
                       .keeps_ttl = lifetime.kind == Lifetime::Kind::kept,
                       .amount = added.value_or(0),
                       .is_unconditional = true},
           std::move(options)};
+}
+
+void Keyspace::end_reservation(std::string_view key, const std::optional<FetchedEntry>& seen,
+                               std::uint64_t turn) const {
+  if (turn != 0) cache_.swap_async(key, seen, {.turn = turn}, {}, atomic_options_);
 }
 
 void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime) {

@@ -49,6 +49,9 @@ class Keyspace {
   [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key, const Draft& draft,
                                                                std::optional<std::int64_t> added,
                                                                Lifetime lifetime) const;
+  /// After a conflict, the decider reserves the key for a retry. This ends the reservation `turn`, unless it is 0.
+  void end_reservation(std::string_view key, const std::optional<FetchedEntry>& seen,
+                       std::uint64_t turn) const;
   [[nodiscard]] AtomicOptions atomic_options() const { return atomic_options_; }
   /// Records a write for the client's next WAIT. If the setting `confirm_writes` is on, also delays the
   /// client's reply until the neighbours have applied the write. Pass `is_confirmed` to skip that delay.
@@ -68,6 +71,7 @@ class Keyspace {
   void flush(Client& writer, unsigned database);
 
  private:
+  [[nodiscard]] AtomicOptions options_of_swap(const Draft& draft, std::size_t value_bytes) const;
   [[nodiscard]] SetOptions options_for(unsigned database, Lifetime lifetime,
                                        std::vector<std::string> tags) const;
 

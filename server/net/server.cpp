@@ -245,6 +245,7 @@ void Server::on_tick() {
   if (has_sentinel && node_.stands_aside && !stood_aside) {
     for (auto& [id, connection] : connections_) connection.finish();
   }
+  node_.batches.on_tick(node_.now);
   failover_.on_tick(node_);
   warnings_.on_tick(node_.now);
   node_.flush_log.on_tick(node_.now);

@@ -114,9 +114,8 @@ void Decision::on_further_answer(const std::string& key, const Swapped& answer) 
       answer.entry && draft.seen() &&
       (draft.change() != Draft::Change::amended || answer.entry->value.view() == draft.seen()->value.view());
   if (still_applies) return write_further(key, answer.entry, answer.turn);
-  // Another client has changed the key, so this write is dropped as if that change had overwritten it. The
-  // decider has reserved the key for a retry. This swap changes nothing, and only ends the reservation.
-  node_.cache.swap_async(key, answer.entry, {.turn = answer.turn}, {}, node_.keyspace.atomic_options());
+  // Another client has changed the key, so this write is dropped as if that change had overwritten it.
+  node_.keyspace.end_reservation(key, answer.entry, answer.turn);
 }
 
 bool Decision::conclude(Buffer& out) {
@@ -142,8 +141,7 @@ void Decision::end_request() {
   node_.locks.release(client_.id);
   if (!reservation_) return;
   const Reservation unused = *std::exchange(reservation_, std::nullopt);
-  node_.cache.swap_async(unused.key, fetches_.entry(unused.key), {.turn = unused.turn}, {},
-                         node_.keyspace.atomic_options());
+  node_.keyspace.end_reservation(unused.key, fetches_.entry(unused.key), unused.turn);
 }
 
 }  // namespace geolru::server

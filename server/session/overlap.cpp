@@ -177,10 +177,7 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
       throw CommandError{"ERR the replies for this key exceed max_buffer_bytes; nothing was changed"};
   }
   if (lane.draft->change() != Draft::Change::none) return propose(entry);
-  // Run on the decider's entry, the commands changed nothing. A no-op swap ends the reservation of the key
-  // that the decider made for the retry.
-  if (lane.turn != 0)
-    node_.cache.swap_async(key, lane.draft->seen(), {.turn = lane.turn}, {}, node_.keyspace.atomic_options());
+  node_.keyspace.end_reservation(key, lane.draft->seen(), lane.turn);
   session_.client.seen.note(key, *lane.draft);
   end(entry);
 }

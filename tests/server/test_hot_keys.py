@@ -1,5 +1,6 @@
 """Many clients of one key share the swaps of their server, and each gets the reply of its own command."""
 import contextlib
+import time
 
 import pytest
 
@@ -28,7 +29,7 @@ def decisions(servers):
     return sum(server.metric("decisions_total") for server in servers)
 
 
-def queued(servers, commands):
+def queued(servers, commands, pause=0):
     """Returns the replies to one client for each command, which it sent while the neighbours were frozen."""
     clients, other = [servers[0].connect() for _ in commands], servers[0].connect()
     with contextlib.ExitStack() as stack:
@@ -38,6 +39,7 @@ def queued(servers, commands):
             client.send(encode(*words))
             other("PING")
             other("PING")  # By now, the server has read the command.
+        time.sleep(pause)
     return [client.read() for client in clients]
 
 
@@ -55,6 +57,19 @@ def test_waiting_commands_share_one_swap(region, words):
     before = decisions(region)
     assert sorted(queued(region, [words] * 30)) == list(range(2, 32))
     assert decisions(region) - before <= 6
+
+
+def test_commands_do_not_wait_behind_the_swap_of_a_silent_decider(world):
+    servers = world.start_region(3, "--http", "any")
+
+    def is_decided_by_a_neighbour(key):
+        before = decisions(servers[:1])
+        return servers[0].connect()("HINCRBY", key, "n", 1) == 1 and decisions(servers[:1]) == before
+
+    key = next(filter(is_decided_by_a_neighbour, (f"stalled:{i}" for i in range(100))))
+    before = decisions(servers)
+    assert sorted(queued(servers, [["HINCRBY", key, "n", 1]] * 10, pause=1.2)) == list(range(2, 12))
+    assert decisions(servers) - before >= 10
 
 
 def test_an_error_or_a_second_key_affects_no_other_command_of_the_batch(region):
