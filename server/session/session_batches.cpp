@@ -16,7 +16,7 @@ constexpr std::size_t batch_writes_max = 16'384;
 /// A batch of reads ends early at this much output. Its remaining values wait for the next call.
 constexpr std::size_t batch_output_bytes_max = std::size_t{1} << 20;
 
-/// At most this many bytes follow a command that is one of a few, such as HSET with its EXPIRE.
+/// A pipeline counts as short if at most this many bytes follow its first command, as in HSET and EXPIRE.
 constexpr std::size_t short_pipeline_bytes = 256;
 
 /// The commands that batches serve without looking each one up.
@@ -46,10 +46,15 @@ class LastSets {
   std::size_t indexed_ = 0;
 };
 
-/// Such a command may release a lock, so in a transaction it waits for the commands before it.
+/// Returns true if the command erases its key for some entry of that key. This node's entry cannot tell, since
+/// the decider may have another. An erase may release a lock, so it must follow a transaction's earlier writes.
 bool may_erase(const Command& command, Arguments arguments) {
+  const auto is_absolute = [](std::string_view word) {
+    return is_word(word, "exat") || is_word(word, "pxat");
+  };
   return command.name == "hdel" || command.name.ends_with("expireat") ||
-         (command.name.ends_with("expire") && to_integer(arguments[2]).value_or(0) <= 0);
+         (command.name.ends_with("expire") && to_integer(arguments[2]).value_or(0) <= 0) ||
+         std::ranges::any_of(arguments.subspan(2), is_absolute);
 }
 
 }  // namespace
@@ -164,7 +169,7 @@ bool Session::prefers_batch(const Command& command, std::string_view key, const 
 
 bool Session::may_join_batch(const Call& call) const {
   return call.keys.size() == 1 && !client.seen.is_active() && !decision_.is_alone() &&
-         call.command.need_of(call.arguments) == Need::rewrite;
+         call.command.need_of(call.arguments) == Need::rewrite && !node_.batches.is_stalled(call.keys[0]);
 }
 
 /// Runs a command behind the others of its key's batch. Returns false if it must run again, without the batch.

@@ -63,7 +63,8 @@ def test_a_frozen_decider_holds_up_later_commands_but_not_other_keys(region, rel
     assert [client.read() for _ in keys] == [1] * len(keys)
 
 
-@pytest.mark.parametrize("release", [["DEL"], ["GETDEL"], ["EXPIRE", 0], ["PEXPIREAT", 1], ["HDEL", "f"]])
+@pytest.mark.parametrize("release", [["DEL"], ["GETDEL"], ["EXPIRE", 0], ["PEXPIREAT", 1], ["HDEL", "f"],
+                                     ["GETEX", "EXAT", 1], ["SET", 1, "XX", "PXAT", 1]])
 def test_a_transaction_overlaps_its_commands_but_not_a_release(region, release):  # noqa: F811
     client, other = region[0].connect(), region[0].connect()
     keys = [f"queued:{release[0]}:{i}" for i in range(90)]
