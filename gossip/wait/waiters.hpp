@@ -60,7 +60,8 @@ class Waiters : Component {
   [[nodiscard]] bool has_round() const {
     return round_.of_all || round_.has_answers || !round_.of_neighbours.is_zero();
   }
-  /// Sends and requests those heartbeats. The engine calls this when it wakes, so all events of a turn share it.
+  /// Sends the heartbeats that `update` has noted, and requests the peers' answers. The engine calls this once
+  /// in each turn of the event loop, so all messages of that turn share one round.
   void begin_round(Now now);
 
   [[nodiscard]] Acknowledged acknowledged(const Stamp& write) const;
