@@ -37,7 +37,7 @@ constexpr std::chrono::milliseconds pause_of_node{400};
 
 class GeolruSubject {
  public:
-  explicit GeolruSubject(const char* listen) : cache_{{.capacity_bytes = capacity_bytes, .listen = listen}} {}
+  explicit GeolruSubject(Options options) : cache_{with_capacity(std::move(options))} {}
 
   bool get(std::string_view key, char* out) {
     const std::optional<Value> value = cache_.get(key);
@@ -47,6 +47,11 @@ class GeolruSubject {
   void set(std::string_view key, std::string_view value) { cache_.set(key, value); }
 
  private:
+  static Options with_capacity(Options options) {
+    options.capacity_bytes = capacity_bytes;
+    return options;
+  }
+
   Cache cache_;
 };
 
@@ -119,8 +124,13 @@ int main() {
   constexpr std::uint64_t seed = 1;
   std::printf("keys from seed %llu\n", static_cast<unsigned long long>(seed));
   const Strings keys = make_keys(keys_that_fill + keys_counted, seed);
-  count_subject("node", keys, pause_of_node, GeolruSubject{"127.0.0.1:0"});
-  count_subject("local cache", keys, {}, GeolruSubject{""});
+  count_subject("node", keys, pause_of_node, GeolruSubject{{.listen = "127.0.0.1:0"}});
+  count_subject("node with three lists", keys, pause_of_node,
+                GeolruSubject{{.listen = "127.0.0.1:0",
+                               .database_keys = {"row:"},
+                               .session_keys = {"session:"},
+                               .kept_keys = {"lock:"}}});
+  count_subject("local cache", keys, {}, GeolruSubject{{}});
 #ifdef GEOLRU_HAS_LEVELDB
   count_subject("LevelDB", keys, {}, LevelDbSubject{});
 #endif
