@@ -96,7 +96,7 @@ Amendment plan_within(Ms lifetime_max, const Meta& held, const Attributes& attri
   if (wish.is_ordinary || is_rewritten)
     return ending_at(end_from(rules.now), std::nullopt, held, kept, rules.now);
 
-  const bool gets_first_ttl = has_ttl && !had_ttl && !wish.is_session;
+  const bool gets_first_ttl = has_ttl && !had_ttl && !wish.is_no_counter;
   Hlc as_of = time_after(held, attributes, wish.changes_value, gets_first_ttl, rules);
   if (is_short_lived) return ending_at(std::min(expires, held.expires()), as_of, held, kept, rules.now);
   as_of = renewed_time(as_of, expires - limit, wish, rules);

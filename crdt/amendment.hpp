@@ -29,8 +29,8 @@ struct AmendmentWish {
   bool is_ordinary = false;  ///< The write competes as of its own stamp.
   bool is_hash = false;      ///< Of the new value, if it changes.
   Tags added_tags = {};
-  /// A counter's first TTL must beat concurrent increments. That of a session must not beat a concurrent save.
-  bool is_session = false;
+  /// A counter's first TTL must beat concurrent increments. That of a session or row must not compete with a set.
+  bool is_no_counter = false;
 };
 
 /// The state of the amending node.

@@ -113,7 +113,7 @@ Amendment plan_session_set(const EntryPlan& wish, const KeyPast& past, bool is_r
   if (!is_replicated) return ordinary;
   if (past.held && !past.is_doubtful) {
     const AmendmentWish save{
-        .changes_value = true, .ttl = wish.ttl(), .renewal = Renewal::full, .is_session = true};
+        .changes_value = true, .ttl = wish.ttl(), .renewal = Renewal::full, .is_no_counter = true};
     const Amendment amended = plan_amendment(held, {}, save, rules);
     return amended.as_of ? backdated(*amended.as_of, amended.plan.ttl(), wish, rules.now) : ordinary;
   }

@@ -68,6 +68,17 @@ TEST_CASE_METHOD(Ruled,
   CHECK(cache.contains(key));
 }
 
+TEST_CASE("rules: a row's first TTL does not cut the next set short", "[rules]") {
+  Cache cache{{.listen = "127.0.0.1:0", .database_keys = {"row:"}}};
+  for (int i = 0; i < 20; ++i) {
+    const std::string key = "row:" + std::to_string(i);
+    cache.set(key, "a");
+    CHECK(cache.expire(key, 30s));
+    cache.set(key, "b", {.ttl = 1h});
+    CHECK(cache.ttl(key) > 30min);
+  }
+}
+
 TEST_CASE_METHOD(Ruled, "rules: an add is never dropped", "[rules]") {
   cache.erase("user:session:1_LOCK");
   CHECK(cache.add("user:session:1_LOCK", "mine"));
