@@ -154,7 +154,7 @@ class Session {
   [[nodiscard]] bool may_join_batch(const Call& call) const;
   [[nodiscard]] bool run_in_batch(Call& call);
   [[nodiscard]] bool prefers_batch(const Command& command, std::string_view key,
-                                   const Request& request) const;
+                                   std::size_t request_end) const;
 
   /// The fast form of reads has no expiry, which a transaction that names a key twice must remember.
   [[nodiscard]] bool can_read_strings() const {

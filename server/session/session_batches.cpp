@@ -140,7 +140,7 @@ std::size_t Session::serve_rewrites(std::string_view input) {
         is_saved_later(key, end + request.size))
       break;
     if (end != 0 && is_executing_transaction() && may_erase(*command, arguments)) break;
-    if (end == 0 && prefers_batch(*command, key, request)) break;
+    if (prefers_batch(*command, key, end + request.size)) break;
     constexpr auto access = KeyLocks::Access::proposal;
     if (end == 0 ? holds_back(key, access) : !node_.locks.allows(client.id, key, access)) break;
     if (!overlap_.add(*command, arguments, key)) break;
@@ -159,16 +159,15 @@ std::size_t Session::serve_rewrites(std::string_view input) {
 }
 
 /// Returns true if a swap of this client alone would probably conflict. A long pipeline forms its own batch.
-bool Session::prefers_batch(const Command& command, std::string_view key, const Request& request) const {
-  if (command.has(Command::increments) || as_plain_expire(request.arguments) || client.seen.is_active())
-    return false;
-  const Pipeline rest = pipeline_behind(request.size);
+bool Session::prefers_batch(const Command& command, std::string_view key, std::size_t request_end) const {
+  if (command.has(Command::increments) || as_plain_expire(node_.workspace.request.arguments)) return false;
+  const Pipeline rest = pipeline_behind(request_end);
   return rest.queued.size() + rest.input.size() <= short_pipeline_bytes &&
          (node_.locks.is_in_use(key) || node_.batches.contains(key));
 }
 
 bool Session::may_join_batch(const Call& call) const {
-  return call.keys.size() == 1 && !client.seen.is_active() && !decision_.is_alone() &&
+  return call.keys.size() == 1 && !client.seen.hidden().contains(call.keys[0]) && !decision_.is_alone() &&
          call.command.need_of(call.arguments) == Need::rewrite && !node_.batches.is_stalled(call.keys[0]);
 }
 

@@ -1,5 +1,6 @@
 """Many clients of one key share the swaps of their server, and each gets the reply of its own command."""
 import contextlib
+import itertools
 import time
 
 import pytest
@@ -29,13 +30,23 @@ def decisions(servers):
     return sum(server.metric("decisions_total") for server in servers)
 
 
-def queued(servers, commands, pause=0):
+def key_of_a_neighbour(servers, name, *words):
+    """Runs a command on new keys, and returns the first whose decider is not the first server."""
+    for number in itertools.count():
+        before = decisions(servers[:1])
+        servers[0].connect()(name, f"{name}:{number}", *words)
+        if decisions(servers[:1]) == before:
+            return f"{name}:{number}"
+
+
+def queued(servers, commands, pause=0, before=()):
     """Returns the replies to one client for each command, which it sent while the neighbours were frozen."""
     clients, other = [servers[0].connect() for _ in commands], servers[0].connect()
     with contextlib.ExitStack() as stack:
         for server in servers[1:]:
             stack.enter_context(server.frozen())
         for client, words in zip(clients, commands):
+            client.pipeline(before)
             client.send(encode(*words))
             other("PING")
             other("PING")  # By now, the server has read the command.
@@ -59,14 +70,19 @@ def test_waiting_commands_share_one_swap(region, words):
     assert decisions(region) - before <= 6
 
 
+@pytest.mark.parametrize("name, words", [("HINCRBY", ["n", 1]), ("INCR", [])])
+def test_waiting_transactions_share_swaps(region, name, words):
+    key = key_of_a_neighbour(region, name, *words)
+    before = decisions(region)
+    replies = queued(region, [["EXEC"]] * 30, before=[["MULTI"], [name, key, *words], ["EXPIRE", key, 600, "NX"]])
+    assert sorted(count for count, _ in replies) == list(range(2, 32))
+    assert sum(has_set for _, has_set in replies) == 1
+    assert decisions(region) - before < (50 if name == "INCR" else 20)
+
+
 def test_commands_do_not_wait_behind_the_swap_of_a_silent_decider(world):
     servers = world.start_region(3, "--http", "any")
-
-    def is_decided_by_a_neighbour(key):
-        before = decisions(servers[:1])
-        return servers[0].connect()("HINCRBY", key, "n", 1) == 1 and decisions(servers[:1]) == before
-
-    key = next(filter(is_decided_by_a_neighbour, (f"stalled:{i}" for i in range(100))))
+    key = key_of_a_neighbour(servers, "HINCRBY", "n", 1)
     before = decisions(servers)
     assert sorted(queued(servers, [["HINCRBY", key, "n", 1]] * 10, pause=1.2)) == list(range(2, 12))
     assert decisions(servers) - before >= 10
