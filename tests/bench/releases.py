@@ -56,8 +56,8 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         programs = {name: f"{folder}/{name}" for name in subjects}
         for name, flags in subjects.items():
-            subprocess.run(["c++", "-std=c++20", "-O2", f"-I{TOP}", TOP / "tests/bench/turns_main.cpp", *flags,
-                            "-o", programs[name]], check=True)
+            subprocess.run(["c++", "-std=c++20", "-O2", f"-I{TOP}", TOP / "tests/bench/turns_main.cpp",
+                            *flags, "-o", programs[name]], check=True)
         for name, words in WORKLOADS.items():
             turns = measure(programs, [*words.split(), str(options.seed)], options.turns, order)
             old, peer = (statistics.median(turn["new"] / turn[other] for turn in turns)

@@ -74,7 +74,8 @@ def test_waiting_commands_share_one_swap(region, words):
 def test_waiting_transactions_share_swaps(region, name, words):
     key = key_of_a_neighbour(region, name, *words)
     before = decisions(region)
-    replies = queued(region, [["EXEC"]] * 30, before=[["MULTI"], [name, key, *words], ["EXPIRE", key, 600, "NX"]])
+    commands = [["MULTI"], [name, key, *words], ["EXPIRE", key, 600, "NX"]]
+    replies = queued(region, [["EXEC"]] * 30, before=commands)
     assert sorted(count for count, _ in replies) == list(range(2, 32))
     assert sum(has_set for _, has_set in replies) == 1
     assert decisions(region) - before < (50 if name == "INCR" else 20)
