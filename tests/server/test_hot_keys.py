@@ -1,7 +1,6 @@
 """Many clients of one key share the swaps of their server, and each gets the reply of its own command."""
 import contextlib
 import itertools
-import time
 
 import pytest
 
@@ -39,7 +38,7 @@ def key_of_a_neighbour(servers, name, *words):
             return f"{name}:{number}"
 
 
-def queued(servers, commands, pause=0, before=()):
+def queued(servers, commands, before=(), until=lambda: True):
     """Returns the replies to one client for each command, which it sent while the neighbours were frozen."""
     clients, other = [servers[0].connect() for _ in commands], servers[0].connect()
     with contextlib.ExitStack() as stack:
@@ -50,7 +49,7 @@ def queued(servers, commands, pause=0, before=()):
             client.send(encode(*words))
             other("PING")
             other("PING")  # By now, the server has read the command.
-        time.sleep(pause)
+        eventually(until)
     return [client.read() for client in clients]
 
 
@@ -84,9 +83,12 @@ def test_waiting_transactions_share_swaps(region, name, words):
 def test_commands_do_not_wait_behind_the_swap_of_a_silent_decider(world):
     servers = world.start_region(3, "--http", "any")
     key = key_of_a_neighbour(servers, "HINCRBY", "n", 1)
-    before = decisions(servers)
-    assert sorted(queued(servers, [["HINCRBY", key, "n", 1]] * 10, pause=1.2)) == list(range(2, 12))
-    assert decisions(servers) - before >= 10
+    before = servers[0].metric("bytes_out_total")
+
+    def has_sent_most_swaps():
+        return servers[0].metric("bytes_out_total") - before > 25 * 4000
+
+    assert sum(queued(servers, [["HSET", key, "f", "v" * 4000]] * 30, until=has_sent_most_swaps)) == 1
 
 
 def test_an_error_or_a_second_key_affects_no_other_command_of_the_batch(region):
