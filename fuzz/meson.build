@@ -9,6 +9,7 @@ harnesses = [
   ['resp', declare_dependency(sources : files('../server/resp/parser.cpp', '../server/resp/words.cpp'))],
   ['snapshot', engine_dep],
   ['store', crdt_dep],
+  ['url', lib_dep],
 ]
 if is_variable('server_scripts_dep')
   harnesses += [['script', server_scripts_dep]]

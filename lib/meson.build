@@ -23,6 +23,7 @@ lib_sources = files(
   'config/option_table.cpp',
   'config/setup.cpp',
   'config/start_warnings.cpp',
+  'config/url.cpp',
   'core.cpp',
   'forking.cpp',
   'load/async_calls.cpp',

@@ -235,6 +235,7 @@ lib_tests = files(
   'lib/source_time_test.cpp',
   'lib/kept_keys_test.cpp',
   'lib/key_rules_test.cpp',
+  'lib/url_test.cpp',
   'lib/start_warnings_test.cpp',
   'lib/threads_test.cpp',
   'lib/typed_load_test.cpp',

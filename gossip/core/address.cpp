@@ -108,6 +108,11 @@ std::optional<HostPort> parse_host_port(std::string_view text) {
   return HostPort{.host = std::string{host}, .port = static_cast<std::uint16_t>(*port)};
 }
 
+std::string with_default_port(const std::string& seed) {
+  std::string completed = seed + ":7400";
+  return !seed.empty() && parse_host_port(completed) ? completed : seed;
+}
+
 std::string to_address(std::string_view host, std::uint16_t port) {
   const bool bracketed = host.find(':') != std::string_view::npos;
   return (bracketed ? '[' + std::string{host} + "]:" : std::string{host} + ':') + std::to_string(port);

@@ -19,6 +19,9 @@ struct HostPort {
 /// Returns nullopt for other text or a malformed host. The caller decides whether an empty host is valid.
 [[nodiscard]] std::optional<HostPort> parse_host_port(std::string_view text);
 
+/// Appends the port 7400 to a host without a port. Returns any other text unchanged.
+[[nodiscard]] std::string with_default_port(const std::string& seed);
+
 [[nodiscard]] std::string to_address(std::string_view host, std::uint16_t port);
 [[nodiscard]] std::string to_address(const HostPort& host_port);
 

@@ -152,6 +152,13 @@ geolru_status geolru_options_from_env(geolru_options* options) {
   });
 }
 
+geolru_status geolru_options_from_url(geolru_options* options, const char* url) {
+  return c_api::guarded([&] {
+    geolru::Options& members = c_api::members_of(options);
+    members = geolru::options_from_url(c_api::text_of(url, "url"), members);
+  });
+}
+
 geolru_status geolru_options_add_secret(geolru_options* options, const char* secret, size_t secret_size) {
   return c_api::guarded([&] {
     c_api::members_of(options).secrets.emplace_back(c_api::bytes_of(secret, secret_size, "secret"));

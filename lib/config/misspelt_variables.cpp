@@ -1,5 +1,4 @@
-#include "lib/config/misspelt_variables.hpp"
-
+// lib/config/misspelt_variables.cpp – finds environment variables that were probably meant as options.
 #include <unistd.h>
 
 #include <algorithm>
@@ -25,10 +24,11 @@ bool is_within(std::string_view one, std::string_view other, int edits) {
 
 /// Returns the option that is closest to a lower-case name, or nothing. A short name may have only one
 /// mistake, and a longer one may also be the first word of an option.
-std::string_view closest_option(const std::string& name) {
+std::string_view closest_option(const std::string& name, std::span<const std::string_view> own_names) {
   const bool is_short = name.size() < 6;
   std::vector<std::string_view> options = option_names();
-  options.emplace_back("secret");
+  options.insert(options.end(), {"secret", "url"});
+  options.insert(options.end(), own_names.begin(), own_names.end());
   for (int edits = 0; edits <= (is_short ? 1 : 2); ++edits) {
     for (const std::string_view option : options) {
       if (is_within(name, option, edits)) return option;
@@ -41,13 +41,13 @@ std::string_view closest_option(const std::string& name) {
 
 }  // namespace
 
-std::vector<std::string> misspelt_variables() {
+std::vector<std::string> misspelt_variables(std::span<const std::string_view> own_names) {
   constexpr std::string_view prefix = "geolru_";
   std::vector<std::string> warnings;
   for (char** each = environ; each != nullptr && *each != nullptr; ++each) {
     const std::string_view assignment{*each}, variable = assignment.substr(0, assignment.find('='));
     if (text::lower(variable.substr(0, prefix.size())) != prefix) continue;
-    const std::string_view option = closest_option(text::lower(variable.substr(prefix.size())));
+    const std::string_view option = closest_option(text::lower(variable.substr(prefix.size())), own_names);
     if (option.empty() || variable == variable_of(option)) continue;
     warnings.push_back("the variable " + text::quote(variable) + " is ignored; for the option " +
                        std::string{option} + ", set " + variable_of(option));

@@ -11,6 +11,7 @@ namespace {
 constexpr std::uint64_t bytes_per_mib = std::uint64_t{1} << 20;
 /// A smaller capacity is more likely a number of mebibytes, or of entries, that lacks its unit.
 constexpr std::uint64_t plausible_capacity_min = std::uint64_t{64} * 1024;
+constexpr std::uint64_t plausible_reserve_min = std::uint64_t{16} * 1024;
 /// Version 1 of cgroups has no word for "unlimited", and shows a number close to 2^63 instead.
 constexpr std::uint64_t unlimited_from = std::uint64_t{1} << 62;
 
@@ -63,6 +64,13 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
     lines.push_back("capacity_bytes is only " + capacity +
                     " bytes, so this cache holds almost nothing; if you meant " + capacity +
                     " MiB, write \"" + capacity + "MiB\" in a setting, or " + capacity + " << 20 in code");
+  }
+  if (options.reserve_bytes != 0 && options.reserve_bytes < plausible_reserve_min) {
+    const std::string reserve = std::to_string(options.reserve_bytes);
+    lines.push_back("reserve_bytes is only " + reserve +
+                    " bytes, so a short cut can cost the other side its values; "
+                    "if you meant " +
+                    reserve + " MiB, write \"" + reserve + "MiB\"");
   }
   if (const std::uint64_t needed = memory_needed_for(capacity_bytes, options.reserve_bytes);
       memory_limit && needed > *memory_limit) {

@@ -169,6 +169,9 @@ GEOLRU_API geolru_status geolru_options_set(geolru_options* options, const char*
 GEOLRU_API const char* geolru_option_name(size_t index);
 /// Replaces the options that the `GEOLRU_` variables of the environment set. An error changes nothing.
 GEOLRU_API geolru_status geolru_options_from_env(geolru_options* options);
+/// Replaces the options that a worker's URL says and implies, like geolru::options_from_url. An error changes
+/// nothing.
+GEOLRU_API geolru_status geolru_options_from_url(geolru_options* options, const char* url);
 /// Appends one secret. Unlike an item of the list "secrets", it may contain any byte.
 GEOLRU_API geolru_status geolru_options_add_secret(geolru_options* options, const char* secret,
                                                    size_t secret_size);

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -67,6 +68,18 @@ struct OptionInfo {
 /// Returns the descriptions of option_names(), in the order of the members of Options. Thread-safe.
 [[nodiscard]] GEOLRU_API std::vector<OptionInfo> describe_options();
 
+/// Returns `options`, overridden by what a worker's URL says and implies. Thread-safe.
+///
+///     geolru::Cache cache{geolru::options_from_url("geolru://eu-a,eu-b:7401/shop?region=eu-west&max_ttl=14d")};
+///
+/// The hosts are the seeds, with the port 7400 by default, and the path is the cluster. The query takes any of
+/// option_names(), with percent-encoding. A fragment is ignored. Unless the query says otherwise, the URL implies
+/// `follow` and `confirm_writes`. If `log` is unset, it becomes log_to_stderr().
+///
+/// Throws std::invalid_argument for a malformed URL, an unknown or repeated name, or a bad value. URLs get logged,
+/// so a secret in one is refused too, with a message that does not repeat it.
+[[nodiscard]] GEOLRU_API Options options_from_url(std::string_view url, Options options = {});
+
 /// Returns `defaults` with the options replaced that the environment sets.
 ///
 ///     // GEOLRU_CAPACITY_BYTES=256MiB GEOLRU_TTL=10min GEOLRU_SEEDS=a:7400,b:7400 GEOLRU_SECRET=...
@@ -75,6 +88,7 @@ struct OptionInfo {
 /// Each of option_names() has a variable, `GEOLRU_` and the name in upper case, such as `GEOLRU_TLS_CA`. Its
 /// value is read as by set_option().
 ///
+/// - `GEOLRU_URL` is read first, as by options_from_url(). The single variables override it.
 /// - A variable that is empty or blank counts as unset. White space around a value is ignored.
 /// - `GEOLRU_SECRET` holds one secret, which may contain any character. It goes before those of
 ///   `GEOLRU_SECRETS`.
@@ -86,6 +100,11 @@ struct OptionInfo {
 /// Cache checks the ranges. Must not run while another thread changes the environment. A set-user-ID program
 /// ignores the environment.
 [[nodiscard]] GEOLRU_API Options options_from_env(Options defaults = {});
+
+/// Returns the warnings of options_from_env() about misspelt variables, for a program that reads further `GEOLRU_`
+/// variables. `own_names` has their names in lower case, without the prefix.
+[[nodiscard]] GEOLRU_API std::vector<std::string> misspelt_variables(
+    std::span<const std::string_view> own_names = {});
 
 /// Throws the std::invalid_argument that the constructor of Cache would throw for these options, without
 /// opening a port or a file. For programs that read their configuration long before they start the cache.

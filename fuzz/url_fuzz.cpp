@@ -1,0 +1,30 @@
+// fuzz/url_fuzz.cpp – the parser of a worker's URL throws only std::invalid_argument, gives only seeds that are
+// addresses, and neither takes nor repeats a secret.
+#include <cstdint>
+#include <stdexcept>
+#include <string>
+
+#include <geolru/config.hpp>
+
+#include "fuzz/check.hpp"
+#include "gossip/core/address.hpp"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const std::string input{reinterpret_cast<const char*>(data), size};
+  const std::string secret = "Zq7-hidden";
+  if (input.find(secret) != std::string::npos) return 0;
+  const std::string with_password = "geolru://user:" + secret + "@" + input;
+  for (const std::string& url :
+       {input, input + "&secret=" + secret, input + "?secrets=" + secret, with_password}) {
+    try {
+      const geolru::Options options = geolru::options_from_url(url);
+      CHECK(options.secrets.empty() && url != with_password);
+      if (url.find('?') != std::string::npos) continue;
+      CHECK(options.follow && options.confirm_writes);
+      for (const std::string& seed : options.seeds) CHECK(geolru::gossip::parse_host_port(seed).has_value());
+    } catch (const std::invalid_argument& error) {
+      CHECK(std::string_view{error.what()}.find(secret) == std::string_view::npos);
+    }
+  }
+  return 0;
+}
