@@ -62,6 +62,7 @@ void log_with_time(LogLevel level, std::string_view text) {
 }
 
 void set_log(Options& options, const std::string& level_name) {
+  options.log = nullptr;
   if (level_name == "off") return;
   static const std::map<std::string, LogLevel> levels{{"debug", LogLevel::debug},
                                                       {"info", LogLevel::info},
@@ -80,6 +81,17 @@ Parsed parse_flags(int argc, char** argv) {
   app.name("geolru-node");
   Flags flags;
   std::string log_level = "warning";
+  // CLI11 applies the options in the order of their definitions, so the flags override the URL.
+  const auto read_url = [&](const std::string& url) {
+    try {
+      flags.options = options_from_url(url);
+    } catch (const std::invalid_argument& problem) {
+      throw CLI::ValidationError{problem.what()};
+    }
+  };
+  app.add_option_function<std::string>("url,--url", read_url,
+                                       "A worker's URL, to look into a cluster as a follower")
+      ->type_name("URL");
   for (const OptionSetter& option : option_table()) add_flag_of(app, flags.options, option);
   app.add_option("--log-level", log_level, "To standard error (warning)")
       ->transform([](const std::string& level) { return text::lower(text::trim(level)); })

@@ -6,7 +6,7 @@ geolru-node - one node of a geo-distributed LRU cache
 
 # SYNOPSIS
 
-*geolru-node* [_OPTION_...]
+*geolru-node* [_URL_] [_OPTION_...]
 
 # DESCRIPTION
 
@@ -18,6 +18,8 @@ The first line of output, *ready=true*, says only that commands are accepted. Th
 commands run before it has joined. To wait, repeat *health* until it answers *caught\_up=true* without the problems
 *seed\_unreachable* and *refused*. *staleness* prints the library's *age* as *staleness\_ms*, and *age\_of\_all* as
 *staleness\_of\_all\_ms*.
+
+With a worker's _URL_, it looks into a cluster as a follower, and copies nothing. The options override the URL.
 
 To join a cluster, *--cluster*, *--max-ttl*, *--max-drift* and the credentials must match those of its nodes.
 
