@@ -39,11 +39,17 @@ void Dialer::resolved(SteadyMs now, const std::string& name, const std::vector<A
   for (auto& [address, target] : targets_) {
     if (target.seed == name) target.seed.clear();
   }
+  bool is_dialling = false, has_failures = false;
   for (const Address& address : addresses) {
     const auto [it, is_new] = targets_.try_emplace(address);
-    if (is_new) it->second.next = now;
-    it->second.seed = name;
+    Target& target = it->second;
+    if (is_new) target.next = now;
+    target.seed = name;
+    is_dialling = is_dialling || (target.link && !target.has_answered);
+    has_failures = has_failures || target.failures != 0;
   }
+  if (is_dialling) dns_.doubt(now, name);
+  if (!is_dialling && !has_failures) dns_.trust(name);
 }
 
 void Dialer::learn(SteadyMs now, const std::string& address, Origin origin, bool waits) {
@@ -219,6 +225,13 @@ std::string Dialer::seed_of(LinkId link) const {
   return it == dialled_.end() ? std::string{} : targets_.at(it->second).seed;
 }
 
+std::string Dialer::seed_for(Origin origin, const std::string& address) const {
+  for (const auto& [place, target] : targets_) {
+    if (!target.seed.empty() && (place == address || target.origin == origin)) return target.seed;
+  }
+  return {};
+}
+
 std::vector<std::string> Dialer::take_resolutions(SteadyMs now) {
   std::vector<std::string> names = dns_.take(now);
   if (!names.empty()) deadline_.reset();
@@ -240,6 +253,10 @@ std::vector<Dialer::Due> Dialer::due(SteadyMs now) const {
 }
 
 std::optional<Address> Dialer::place_of(SteadyMs now, const std::string& target) {
+  // A dial to an old address takes seconds to fail, and a starting node gives up on its seeds meanwhile. So the
+  // seed's name is looked up again from the start of each dial until its end.
+  if (const auto found = targets_.find(target); found != targets_.end()) dns_.doubt(now, found->second.seed);
+  deadline_.reset();
   if (is_numeric(target)) return target;
   auto address = dns_.next_address(target);
   if (!address) postpone(now + lookup_timeout, target);

@@ -60,6 +60,8 @@ class Dialer {
   [[nodiscard]] std::vector<Address> refusing_seeds(SteadyMs now) const;
   /// Returns the seed for which the link was dialled, or an empty string.
   [[nodiscard]] std::string seed_of(LinkId link) const;
+  /// Returns a seed that has resolved to the member's address or has led to the member, or an empty string.
+  [[nodiscard]] std::string seed_for(Origin origin, const std::string& address) const;
   [[nodiscard]] const std::string& seed_at(const std::string& target) const {
     return targets_.at(target).seed;
   }
@@ -74,7 +76,7 @@ class Dialer {
     friend bool operator==(const Due&, const Due&) = default;
   };
   [[nodiscard]] std::vector<Due> due(SteadyMs now) const;
-  /// Returns an IP address and port for `target`. If a DNS lookup is needed first, returns nullopt.
+  /// Called before a dial. Returns an IP address and port for `target`, or nullopt if a lookup must come first.
   [[nodiscard]] std::optional<Address> place_of(SteadyMs now, const std::string& target);
   void postpone(SteadyMs until, const std::string& target);
   /// Makes the target due at once, or as soon as the back-off after its last failure has ended.

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gossip/core/address.hpp"
+
 namespace geolru::gossip {
 namespace {
 
@@ -9,6 +11,7 @@ constexpr Ms seed_refresh{30'000};
 /// A lookup is repeated after this time without an answer, because the system's resolver can block for ever.
 constexpr Ms lookup_expiry{60'000};
 constexpr Backoff lookup_retry{Ms{400}, Ms{3'000}};
+constexpr Backoff doubt_retry{Ms{250}, Ms{3'000}};
 
 }  // namespace
 
@@ -32,6 +35,7 @@ void DnsCache::resolved(SteadyMs now, const std::string& name, const std::vector
                         Random& random) {
   if (const auto seed = seeds_.find(name); seed != seeds_.end()) {
     Seed& known = seed->second;
+    known.is_in_flight = false;
     known.first_ended_at = std::min(known.first_ended_at, now);
     known.failures = addresses.empty() ? known.failures + 1 : 0;
     known.has_resolved = known.has_resolved || !addresses.empty();
@@ -40,6 +44,13 @@ void DnsCache::resolved(SteadyMs now, const std::string& name, const std::vector
   if (in_flight_.erase(name) == 0) return;
   const std::size_t count = std::min(addresses.size(), limits::addresses_per_seed_max);
   untried_[name].assign(addresses.begin(), addresses.begin() + static_cast<std::ptrdiff_t>(count));
+}
+
+void DnsCache::doubt(SteadyMs now, const std::string& name) {
+  const auto found = seeds_.find(name);
+  if (found == seeds_.end() || is_numeric(name) || found->second.is_in_flight) return;
+  Seed& seed = found->second;
+  if (now + doubt_retry.most < seed.next) seed.next = now + doubt_retry.after(seed.doubts++);
 }
 
 std::optional<Address> DnsCache::next_address(const std::string& name) {
@@ -66,6 +77,7 @@ std::vector<std::string> DnsCache::take(SteadyMs now) {
   for (auto& [name, seed] : seeds_) {
     if (seed.next > now) continue;
     seed.next = now + lookup_expiry;
+    seed.is_in_flight = true;
     names.push_back(name);
   }
   std::erase_if(in_flight_, [&](const auto& lookup) { return lookup.second <= now; });

@@ -24,6 +24,10 @@ class DnsCache {
   /// Returns the seeds that have never resolved, and whose first lookup failed by `since`.
   [[nodiscard]] std::set<std::string> unresolved_seeds(SteadyMs since) const;
   void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses, Random& random);
+  /// Looks a seed's name up again soon, with back-off, because one of its addresses has yet to answer.
+  void doubt(SteadyMs now, const std::string& name);
+  /// Ends that back-off.
+  void trust(const std::string& name) { seeds_.at(name).doubts = 0; }
   /// Returns the next untried address of a member's name. If none is left, queues a lookup instead.
   [[nodiscard]] std::optional<Address> next_address(const std::string& name);
   [[nodiscard]] bool is_pending(const std::string& name) const;
@@ -37,9 +41,9 @@ class DnsCache {
  private:
   struct Seed {
     SteadyMs next{};  // Time of the next lookup.
-    unsigned failures = 0;
+    unsigned failures = 0, doubts = 0;
     SteadyMs first_ended_at = SteadyMs::max();
-    bool has_resolved = false;
+    bool has_resolved = false, is_in_flight = false;
   };
   std::map<std::string, Seed> seeds_;
   std::map<std::string, std::deque<Address>> untried_;

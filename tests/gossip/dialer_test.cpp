@@ -101,6 +101,26 @@ TEST_CASE("dialer: names are resolved again and again, sooner after a failure", 
   CHECK(dialer.due(now).size() == 1);
 }
 
+TEST_CASE("dialer: a seed's name is looked up again while a dial of its address has no answer", "[dialer]") {
+  const std::string name = "cache.internal:7400";
+  Dialer dialer{{name}, 1};
+  const auto lookups_during = [&](Ms from, Ms until) {
+    int lookups = 0;
+    for (SteadyMs now = start + from; now < start + until; now += Ms{50}) {
+      if (dialer.deadline() > now || dialer.take_resolutions(now).empty()) continue;
+      dialer.resolved(now, name, {somewhere});
+      ++lookups;
+    }
+    return lookups;
+  };
+  REQUIRE(lookups_during(Ms{0}, Ms{1}) == 1);
+  REQUIRE(dialer.place_of(start, somewhere) == somewhere);
+  dialer.dialled(somewhere, first_link);
+  CHECK(lookups_during(Ms{0}, Ms{5'000}) == 4);
+  dialer.succeeded(first_link, peer);
+  CHECK(lookups_during(Ms{5'000}, Ms{30'000}) == 1);
+}
+
 TEST_CASE("dialer: addresses of nobody are forgotten, those of members and seeds are kept", "[dialer]") {
   Dialer dialer{{"a:1"}, 1};
   dialer.resolved(start, "a:1", {"10.0.0.2:1", "10.0.0.3:1"});
