@@ -22,6 +22,7 @@ std::vector<MemberView> MemberEngine::members(Now now) const {
   }
   for (MemberView& view : views) {
     if (view.self) view.stands_aside = cluster_.impairments.stands_aside(now);
+    view.seed = cluster_.dialer.seed_for(view.origin, view.address);
     const Link* const link = links_.with(view.origin);
     if (link == nullptr) continue;
     view.linked = true;

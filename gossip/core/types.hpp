@@ -156,6 +156,8 @@ struct MemberView {
   std::string congestion;               ///< The link's TCP congestion control, or empty if unknown.
   std::string zone;
   bool stands_aside = false;  ///< See geolru::Member::stands_aside.
+  std::uint64_t capacity = 0;
+  std::string seed;
 };
 
 /// How far this node is behind another region. See geolru::Staleness.

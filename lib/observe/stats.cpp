@@ -35,7 +35,9 @@ Member to_member(gossip::MemberView&& view) {
           .state = state,
           .lag_known = view.lag.has_value(),
           .zone = std::move(view.zone),
-          .stands_aside = view.stands_aside};
+          .stands_aside = view.stands_aside,
+          .capacity_bytes = view.capacity,
+          .seed = std::move(view.seed)};
 }
 
 void add(Stats& stats, const crdt::StoreStats& store, crdt::WallMs now) {

@@ -47,6 +47,9 @@ struct Member {
   std::string zone = {};  ///< `Options::zone` of that node.
   /// The member is this node or a linked neighbour, and callers should use another. See `Problem::code`.
   bool stands_aside = false;
+  /// Its `Options::capacity_bytes`, or an estimate if `capacity_entries` is the lower limit. 0 if unknown.
+  std::size_t capacity_bytes = 0;
+  std::string seed = {};  ///< One of this node's seeds that is known to lead to the member, or else empty.
 };
 
 /// How far behind another region this node may be.
