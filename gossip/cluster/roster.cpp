@@ -54,7 +54,8 @@ void Roster::warn_of_similar(Now now, const Member& member, std::string_view pla
 bool Roster::reclaim_address_from(Now now, const Member& member) {
   const Member* own = view_.membership.find(store_.self());
   const bool is_here = own != nullptr && !own->left && !own->address.empty() &&
-                       own->address == member.address && own->name == member.name;
+                       own->address == member.address && own->name == member.name &&
+                       own->region == member.region;
   if (!is_here || member.stamp < own->stamp) return false;
   if (reclaims_ == 1)
     outbox_.log(now, Severity::warning, Topic::own_address, own->address,
@@ -108,10 +109,14 @@ void Roster::send_members(Now now, Link& link) {
 
 void Roster::learn_targets(Now now, const Member& member) {
   if (member.address.empty() || member.left) return;
-  // The member is not dialled if a newer incarnation has taken over its address.
+  // The member is not dialled if another holds its address: a newer incarnation, or, since private networks
+  // reuse addresses, a member of this node's region.
+  const auto claim = [&](const Member& each) {
+    return std::pair{each.region == options_.region, each.stamp};
+  };
   for (const Origin origin : {store_.self(), dialer_.expected_at(member.address)}) {
     const Member* other = origin == member.origin ? nullptr : view_.membership.find(origin);
-    if (other != nullptr && other->address == member.address && other->stamp > member.stamp && !other->left)
+    if (other != nullptr && other->address == member.address && claim(*other) > claim(member) && !other->left)
       return;
   }
   // A node that has just started dials the members of its own region without delay. The node is not ready

@@ -14,6 +14,10 @@ std::uint64_t hash_of(const Member& member) {
   return XXH3_64bits(words, sizeof words);
 }
 
+std::array<std::string, 3> seat_of(const Member& member) {
+  return {member.address, member.name, member.region};
+}
+
 WallMs end_of(const Member& member) { return member.stamp.ms() + member.lifetime; }
 
 /// Returns true if the record is stamped more than `drift_max` in the future, which happens when this node's
@@ -26,7 +30,7 @@ bool is_from_future(const Member& member, WallMs now, Ms drift_max) {
 
 void Membership::erase(std::map<Origin, Member>::iterator it) {
   hash_ -= hash_of(it->second);
-  if (!it->second.address.empty()) by_address_.erase({it->second.address, it->second.name});
+  if (!it->second.address.empty()) by_address_.erase(seat_of(it->second));
   members_.erase(it);
 }
 
@@ -35,7 +39,7 @@ bool Membership::merge(const Member& member, WallMs now) {
   if (end_of(member) <= now) return false;
   const auto known = members_.find(member.origin);
   if (known != members_.end() && known->second.stamp >= member.stamp) return false;
-  const auto holder = by_address_.find({member.address, member.name});
+  const auto holder = by_address_.find(seat_of(member));
   if (holder != by_address_.end() && holder->second != member.origin) {
     const Member& other = members_.at(holder->second);
     const bool is_later = std::tie(other.stamp, other.origin) > std::tie(member.stamp, member.origin);
@@ -43,7 +47,7 @@ bool Membership::merge(const Member& member, WallMs now) {
     erase(members_.find(other.origin));
   }
   if (known != members_.end()) erase(known);
-  if (!member.address.empty()) by_address_.emplace(std::pair{member.address, member.name}, member.origin);
+  if (!member.address.empty()) by_address_.emplace(seat_of(member), member.origin);
   hash_ += hash_of(member);
   next_expiry_ = std::min(next_expiry_, end_of(member));
   members_.emplace(member.origin, member);
@@ -98,7 +102,7 @@ std::string_view Membership::check() const {
     hash += hash_of(member);
     if (member.address.empty()) continue;
     ++addresses;
-    const auto it = by_address_.find({member.address, member.name});
+    const auto it = by_address_.find(seat_of(member));
     if (it == by_address_.end() || it->second != origin) return "a member is indexed by its address";
   }
   if (addresses != by_address_.size()) return "only members are indexed by address";

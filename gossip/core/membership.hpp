@@ -3,6 +3,7 @@
 // records and watermarks remove the same members. Not thread-safe: the engine serialises all calls.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <map>
 #include <string>
@@ -19,7 +20,7 @@ class Membership {
   explicit Membership(Ms drift_max) : drift_max_{drift_max} {}
 
   /// Merges a record, and returns true if the map changed. The newest stamp of an origin wins. Of several
-  /// incarnations with the same address and name, only the newest is kept.
+  /// incarnations with the same region, address and name, only the newest is kept.
   bool merge(const Member& member, WallMs now);
 
   /// Removes and returns expired records, and records stamped in the future because the clock was set back.
@@ -45,8 +46,9 @@ class Membership {
 
   Ms drift_max_;
   std::map<Origin, Member> members_;
-  std::map<std::pair<std::string, std::string>, Origin> by_address_;  // Omits members without an address.
-  WallMs next_expiry_ = WallMs::max();                                // No record expires before this time.
+  // Omits members without an address. Private networks reuse addresses, so the key includes the region.
+  std::map<std::array<std::string, 3>, Origin> by_address_;
+  WallMs next_expiry_ = WallMs::max();  // No record expires before this time.
   WallMs last_now_{};       // The latest wall time seen. Lets expire() notice that the clock was set back.
   std::uint64_t hash_ = 0;  // Invariant: equals the sum of the records' hashes.
 };

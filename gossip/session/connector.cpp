@@ -156,7 +156,8 @@ void Connector::on_established(Now now, Link& link) {
   const Member* expected = cluster_.membership.find(link.session.dialled().expected);
   const auto target = cluster_.dialer.target_of(link.id);
   const bool is_wrong_node = expected != nullptr && expected->origin != link.peer().origin &&
-                             !expected->left && expected->name != link.peer().name &&
+                             !expected->left &&
+                             (expected->name != link.peer().name || expected->region != link.peer().region) &&
                              target == expected->address;
   if (!is_wrong_node) {
     cluster_.dialer.succeeded(link.id, link.peer().origin);

@@ -94,6 +94,15 @@ TEST_CASE("membership: of the lives at one address under one name the newest sta
   } while (std::ranges::next_permutation(order).found);
 }
 
+TEST_CASE("membership: members of two regions may have one address and name", "[membership]") {
+  Member near = member(1, 0), far = member(2, 1);
+  far.address = near.address;
+  far.region = "another";
+  Membership map{60s};
+  CHECK((map.merge(near, wall(5)) && map.merge(far, wall(5))));
+  CHECK(map.list() == std::vector{near, far});
+}
+
 TEST_CASE("membership: a life from before the clock went back holds no place, and goes", "[membership]") {
   Member ahead = member(1, 7'200'000), now = member(2, 0);
   ahead.address = now.address;
