@@ -13,9 +13,9 @@ namespace {
 
 unsigned lines_per_subject(Topic topic) {
   using enum Topic;
-  constexpr std::array logged_once{name_unresolved, seed_unreachable, stamp_refused,     stamp_refused_by,
-                                   turned_away,     not_accepting,    led_to_self,       led_astray,
-                                   members_full,    similar_region,   clock_not_followed};
+  constexpr std::array logged_once{name_unresolved, seed_unreachable, stamp_refused,      stamp_refused_by,
+                                   turned_away,     not_accepting,    led_to_self,        led_astray,
+                                   members_full,    similar_region,   clock_not_followed, duplicate_name};
   return std::ranges::find(logged_once, topic) != logged_once.end() ? 1 : LogBook::times_max;
 }
 

@@ -47,6 +47,7 @@ enum class Topic : std::uint8_t {
   own_address,
   members_full,
   similar_region,
+  duplicate_name,
   large_zone,
   own_clock,
   clock_followed,  // The wall time followed a step of the system clock.

@@ -127,7 +127,7 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
       if (found->severity == Severity::error)
         outbox_.log(now, Severity::error, Topic::node_refused, contact_->target, "refuse ", contact_->target,
                     ": ", found->reason, found->remedy);
-      fail(now, found->reason, true);
+      fail(now, Words{found->reason, found->remedy}, true);
     }
   } else if (const auto* goodbye = std::get_if<Goodbye>(&message)) {
     fail(now, Words{Quoted{goodbye->reason}}, true);
@@ -142,8 +142,13 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
   // Once the region has had a serving member, other nodes that cannot take this follower are no sign of a
   // wrong configuration. They are only tried because that member is down.
   if (hello.region != options_.region) {
-    fail(now, Words{"region differs: ", Quoted{hello.region}, " there, ", Quoted{options_.region}, " here"},
-         !has_known_member_);
+    const Words remedy = has_known_member_ ? Words{}
+                                           : Words{"; if it runs there, set region to ", Quoted{hello.region},
+                                                   " on the follower"};
+    fail(
+        now,
+        Words{"region differs: ", Quoted{hello.region}, " there, ", Quoted{options_.region}, " here", remedy},
+        !has_known_member_);
   } else if (own == members->members.end() || !(own->serves || is_last_resort)) {
     fail(now,
          hello.serves ? Words{"it is joining or leaving, or stands aside"}

@@ -66,8 +66,16 @@ std::optional<Mismatch> mismatch(const Hello& hello, const EngineOptions& option
     return Mismatch{differs(Words{"protocol version"}, versions(hello.version_lowest, hello.version),
                             versions(protocol_version_lowest, protocol_version))};
   }
-  if (hello.cluster != options.cluster)
-    return Mismatch{differs(Words{"cluster"}, Quoted{hello.cluster}, Quoted{options.cluster})};
+  // A follower must take its member's value, whichever of the two reports the mismatch.
+  const bool has_follower = hello.follows || options.follows;
+  const auto adopt = [&](const Words& option, const auto& theirs, const auto& ours) {
+    return Words{"; set ", option, " to ", options.follows ? theirs : ours, " on the follower"};
+  };
+  if (hello.cluster != options.cluster) {
+    const Quoted theirs{hello.cluster}, ours{options.cluster};
+    return Mismatch{differs(Words{"cluster"}, theirs, ours),
+                    has_follower ? adopt(Words{"cluster"}, theirs, ours) : Words{}};
+  }
   const auto max_ttl = [](const auto& of) {
     return Words{of.max_ttl,
                  of.other_max_ttl == Ms{0} ? Words{} : Words{" (other_max_ttl ", of.other_max_ttl, ")"}};
@@ -75,15 +83,19 @@ std::optional<Mismatch> mismatch(const Hello& hello, const EngineOptions& option
   if (!rules.max_ttls().agrees_with(hello.max_ttls())) {
     return Mismatch{
         differs(Words{"max_ttl"}, max_ttl(hello), max_ttl(rules)),
-        Words{". The two sides miss each other's writes. Change max_ttl in two deploys: first set "
-              "other_max_ttl to the new value on all nodes, and then swap the two options"},
+        has_follower
+            ? adopt(Words{"max_ttl"}, max_ttl(hello), max_ttl(rules))
+            : Words{". The two sides miss each other's writes. Change max_ttl in two deploys: first set "
+                    "other_max_ttl to the new value on all nodes, and then swap the two options"},
         Severity::error};
   }
   if (hello.max_drift != rules.max_drift) {
     return Mismatch{
         differs(Words{"max_drift"}, hello.max_drift, rules.max_drift),
-        Words{". All nodes need the same value. If a deploy changes it, call clear() after the last "
-              "old node has stopped: old and new nodes miss each other's invalidations"}};
+        has_follower
+            ? adopt(Words{"max_drift"}, hello.max_drift, rules.max_drift)
+            : Words{". All nodes need the same value. If a deploy changes it, call clear() after the last "
+                    "old node has stopped: old and new nodes miss each other's invalidations"}};
   }
   return std::nullopt;
 }
@@ -152,6 +164,12 @@ void Sessions::on_established(Now now, Link& link) {
   if (!std::exchange(ever_linked_, true)) {
     outbox_.log(now, Severity::info, Topic::joined, link, "joined cluster ", Quoted{options_.cluster}, " by ",
                 name_of(link));
+  }
+  if (link.is_near() && options_.identity != 0 && link.peer().identity == options_.identity) {
+    outbox_.log(now, Severity::warning, Topic::duplicate_name, std::string_view{}, "the neighbour at ",
+                link.session.remote(), " has this node's name, ", Quoted{options_.name},
+                ". Unless one replaces the other, give each member its own name, which decides the keys that "
+                "it owns");
   }
   if (link.peer().key_rules != store_.options().key_rules.fingerprint()) {
     outbox_.log(now, Severity::warning, Topic::key_rules, link, name_of(link),
