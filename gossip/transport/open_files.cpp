@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -77,6 +78,17 @@ void OpenFiles::require_free(std::size_t count) {
   if (error == 0) return;
   throw std::system_error{error, std::generic_category(),
                           "geolru: a cache with peers cannot open its file descriptors; raise `ulimit -n`"};
+}
+
+/// A new descriptor gets the lowest free number.
+bool OpenFiles::are_scarce(int any) {
+  constexpr rlim_t reserved = 32, limit_min = 16 * reserved;
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < limit_min) return false;
+  const Change change;
+  const int lowest = ::fcntl(any, F_DUPFD_CLOEXEC, 0);
+  if (lowest >= 0) ::close(lowest);
+  return lowest < 0 || static_cast<rlim_t>(lowest) >= limit.rlim_cur - reserved;
 }
 
 /// Avoids std::filesystem, whose directory iterator terminates the process if an allocation fails.

@@ -4,6 +4,7 @@
 
 #include "gossip/transport/bounds.hpp"
 #include "gossip/transport/node_clock.hpp"
+#include "gossip/transport/open_files.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -32,6 +33,8 @@ void Listener::start() {
 void Listener::readable() {
   int failures = 0;
   for (int i = 0; i < accepts_per_turn_max; ++i) {
+    // Followers must leave descriptors for this node's own dials, its snapshot and its program's probes.
+    if (OpenFiles::are_scarce(socket_.get())) return pause(EMFILE);
     auto accepted = accept_one(socket_);
     switch (accepted.error) {
       case 0:
