@@ -18,6 +18,7 @@
 #include "server/net/http.hpp"
 #include "server/net/server.hpp"
 #include "server/node.hpp"
+#include "server/systemd.hpp"
 
 namespace geolru::server {
 namespace {
@@ -42,6 +43,7 @@ void block_only(std::initializer_list<int> numbers) {
 
 void serve_until_signal(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsContext> tls) {
   Server server{node, sockets, probes, std::move(tls)};
+  probes.note_started(node);
   log(LogLevel::info,
       "version " GEOLRU_VERSION " is serving in region " + in_quotes(node.settings.cache.region));
   block_only({});
@@ -67,14 +69,17 @@ void run_server(Settings settings, std::optional<TlsContext> tls) {
   std::vector<HttpServer> http;
   http.reserve(sockets.http.size());
   for (Socket& socket : sockets.http) http.emplace_back(std::move(socket), probes);
+  const std::jthread reporter = report_to_systemd(probes);
   Node& node = started.emplace(std::move(settings));
-  probes.note_started(node);
 
   serve_until_signal(node, sockets, probes, std::move(tls));
 
   // SIGTERM and SIGINT have their default actions again, so another one ends the process at once.
+  probes.note_stopping("handing keys to the neighbours");
   if (!node.cache.drain(node.settings.drain_timeout))
     log(LogLevel::warning, "not all keys were handed to the neighbours within drain_timeout");
+  probes.note_stopping(node.settings.cache.snapshot_dir.empty() ? "leaving the cluster"
+                                                                : "saving the snapshot");
   node.cache.close();
   log(LogLevel::info, "stopped");
 }

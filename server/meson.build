@@ -62,6 +62,8 @@ server_sources = files(
   'session/session.cpp',
   'session/session_batches.cpp',
   'session/stopwatch.cpp',
+  'status.cpp',
+  'systemd.cpp',
 )
 
 # The library is linked statically, so that the server is one file. tools/check-conventions keeps the server to

@@ -7,6 +7,7 @@
 #include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
 #include "server/keys/databases.hpp"
+#include "server/status.hpp"
 
 namespace geolru::server {
 namespace {
@@ -91,9 +92,11 @@ void wait_for_regions(Call& call) {
   RegionWait{call.node, call.session, wanted, now + timeout, now + spare_timeout}.step(call.reply);
 }
 
-std::string_view state_name(MemberState state) {
-  constexpr std::array<std::string_view, 4> names{"alive", "suspect", "unreachable", "left"};
-  return names.at(static_cast<std::size_t>(state));
+/// Only this command has the workers' URL, because the HTTP port has no password.
+void report_status(Call& call) {
+  const Options& options = call.node.settings.cache;
+  const std::optional<std::string> url = worker_url(call.node.cache, options);
+  call.reply.text(status_text(call.node.cache, options) + (url ? "\nWorkers use " + *url + '\n' : ""));
 }
 
 void list_members(Call& call) {
@@ -218,6 +221,7 @@ std::span<const Command> cluster_commands() {
       {"wait", 3, wait_for_regions},
       {"geolru.why", 2, [](Call& call) { call.reply.text(to_string(call.node.cache.why(call.keys[0]))); }, 0,
        one_key},
+      {"geolru.status", 1, report_status},
       {"geolru.members", 1, list_members},
       {"geolru.staleness", 1, report_staleness},
       {"geolru.health", 1, report_health},

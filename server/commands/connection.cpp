@@ -23,8 +23,9 @@ bool is_same_secret(std::string_view a, std::string_view b) {
 }
 
 void authenticate(Call& call, std::string_view user, std::string_view password) {
-  const std::string& expected = call.node.settings.password;
-  if (user != "default" || !(expected.empty() || is_same_secret(password, expected))) {
+  const std::string &expected = call.node.settings.password, &other = call.node.settings.other_password;
+  const bool is_other = !other.empty() && is_same_secret(password, other);
+  if (user != "default" || !(expected.empty() || is_same_secret(password, expected) || is_other)) {
     call.node.metrics.authentication_failures.add();
     throw CommandError{"WRONGPASS invalid username-password pair or user is disabled."};
   }

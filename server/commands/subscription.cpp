@@ -39,7 +39,7 @@ void subscribe(Call& call) {
   Client::Names all = call.client.*Which;
   for (const std::string_view name : call.arguments.subspan(1)) {
     if (!(Which == &Client::channels && name == invalidation_channel) &&
-        !(is_sentinel && is_of_sentinel(name)))
+        !(is_sentinel && (is_of_sentinel(name) || (Which == &Client::patterns && name == "*"))))
       throw CommandError{"ERR geolru-server has no Pub/Sub; its only channel is " +
                          std::string{invalidation_channel} + ", for CLIENT TRACKING with REDIRECT" +
                          (is_sentinel ? ", beside those of Sentinel, such as +switch-master" : "")};

@@ -80,13 +80,13 @@ void assign_from_environment(Settings& settings) {
         setting.type == "PORT" && read_variable(setting.name).value_or("").starts_with("tcp://");
     if (!setting.is_of_cache && !is_service) assign_variable(settings, setting.name, setting.name);
   }
-  // The library takes the server's aliases for mistakes.
-  settings.cache.log = [](LogLevel level, std::string_view line) {
-    const auto is_named = [&](const OtherName& alias) {
-      return line.find('"' + variable_of(alias.name) + '"') != std::string_view::npos;
-    };
-    if (std::ranges::none_of(aliases, is_named)) log(level, line);
-  };
+  std::vector<std::string_view> names{"config"};
+  for (const SettingInfo& setting : all_settings()) names.push_back(setting.name);
+  for (const OtherName& alias : aliases) names.push_back(alias.name);
+  for (const OtherName& each : redis_names) names.push_back(each.name);
+  for (const std::string& warning : misspelt_variables(names)) log(LogLevel::warning, warning);
+  settings.cache.log = [](LogLevel, std::string_view) {};  // It would get the same warnings, by fewer names.
+  unsetenv("GEOLRU_URL");  // That is for the workers, which may share this environment.
   settings.cache = options_from_env(std::move(settings.cache));
 }
 

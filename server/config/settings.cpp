@@ -44,7 +44,7 @@ std::optional<HostPort> read_http(Text text) {
   const std::size_t colon = text.rfind(':');
   const Port port = read_port(text.substr(colon + 1));
   if (!port) return std::nullopt;
-  const Text host = colon == Text::npos ? "127.0.0.1" : colon == 0 ? "0.0.0.0" : text.substr(0, colon);
+  const Text host = colon == Text::npos ? "127.0.0.1" : colon == 0 ? "*" : text.substr(0, colon);
   check_host(std::string{host});
   return HostPort{std::string{host}, *port};
 }
@@ -96,7 +96,7 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
     {{"unix_socket", "PATH", "Unix socket for clients"}, [](Settings& s, Text t) { s.unix_socket = t; }},
     {{"unix_socket_mode", "OCTAL", "Permissions of the Unix socket (660)"},
      [](Settings& s, Text t) { s.unix_socket_mode = read_number(t, 0, 0777, "a mode such as 660", 8); }},
-    {{"http", "ADDRESS", "PORT on loopback, or HOST:PORT, for /metrics, /healthz and /readyz (off)"},
+    {{"http", "ADDRESS", "PORT on loopback, or HOST:PORT, for /metrics, /healthz, /readyz and /status (off)"},
      [](Settings& s, Text t) { s.http = read_http(t); }},
     {{"sentinel_name", "TEXT", "Answer the commands of Redis Sentinel for this name of a master (off)"},
      [](Settings& s, Text t) {
@@ -110,8 +110,11 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
      }},
     {{"password", "TEXT", "Password of clients; other users of the machine can see a flag"},
      [](Settings& s, Text t) { s.password = read_credential(t); }},
-    {{"password_file", "PATH", "File whose first line is the password of clients"},
+    {{"password_file", "PATH", "File whose first line is the password of clients; SIGHUP reloads it"},
      [](Settings& s, Text t) { s.password_file = read_credential(t); }},
+    {{"other_password_file", "PATH",
+      "File with a second accepted password, or an empty file; SIGHUP reloads it"},
+     [](Settings& s, Text t) { s.other_password_file = t; }},
     {{"auth_timeout", "TIME", "Time that a client has to send the password; 0 is no limit (10s)"},
      [](Settings& s, Text t) { s.auth_timeout = parse_duration(t); }},
     {{"client_tls_certificate", "PATH", "Certificate chain that the TLS port presents; SIGHUP reloads it"},
@@ -174,15 +177,16 @@ void check_readable(Text setting, const std::string& path) {
                               (is_path ? "" : " (the file is missing, or the value is not a path)")};
 }
 
-std::string read_password(const std::string& path) {
-  check_readable("password_file", path);
+std::string read_password(const std::string& setting, const std::string& path, bool may_be_empty) {
+  check_readable(setting, path);
   std::ifstream file{path};
   std::string line;
   std::getline(file, line);
   constexpr Text byte_order_mark = "\xef\xbb\xbf";
   const Text password = trimmed(Text{line}.substr(line.starts_with(byte_order_mark) ? 3 : 0));
-  if (password.empty() || password.find('\0') != Text::npos)
-    throw std::invalid_argument{"password_file: the first line of " + in_quotes(path) +
+  const bool is_blank = may_be_empty && !file.bad() && (file >> std::ws).eof();
+  if ((password.empty() && !is_blank) || password.find('\0') != Text::npos)
+    throw std::invalid_argument{setting + ": the first line of " + in_quotes(path) +
                                 " must be the password, in UTF-8"};
   return std::string{password};
 }
@@ -261,14 +265,23 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
   }
 }
 
+bool read_password_files(Settings& settings) {
+  const std::string &first = settings.password_file, &second = settings.other_password_file;
+  std::string password = first.empty() ? settings.password : read_password("password_file", first, false);
+  settings.other_password = second.empty() ? "" : read_password("other_password_file", second, true);
+  settings.password = std::move(password);
+  return !first.empty() || !second.empty();
+}
+
 void complete(Settings& settings) {
   settings.cache.database_keys = stored_prefixes("database_keys", settings.cache.database_keys);
   settings.cache.session_keys = stored_prefixes("session_keys", settings.cache.session_keys);
   settings.cache.kept_keys = stored_prefixes("kept_keys", settings.cache.kept_keys);
-  if (!settings.password_file.empty()) {
-    if (!settings.password.empty()) throw std::invalid_argument{"set password or password_file, not both"};
-    settings.password = read_password(settings.password_file);
-  }
+  if (!settings.password_file.empty() && !settings.password.empty())
+    throw std::invalid_argument{"set password or password_file, not both"};
+  read_password_files(settings);
+  if (!settings.other_password_file.empty() && settings.password.empty())
+    throw std::invalid_argument{"other_password_file needs password or password_file"};
   if (!settings.port && !settings.tls_port && settings.unix_socket.empty())
     throw std::invalid_argument{"no client could connect; set port, tls_port or unix_socket"};
   if (settings.sentinel_announce && settings.sentinel_name.empty())
@@ -287,6 +300,9 @@ void complete(Settings& settings) {
         "follow is set, but a server is always a member; set it only for the workers that follow this "
         "server"};
   check_options(settings.cache);
+  if (!settings.cache.seeds.empty() && settings.cache.listen.empty())
+    log(LogLevel::warning,
+        R"(seeds is set without listen, so no member or follower can dial this server; set listen = ":7400")");
 }
 
 }  // namespace geolru::server

@@ -38,7 +38,8 @@ struct Settings {
   std::optional<HostPort> sentinel_announce;
 
   std::string password;
-  std::string password_file;
+  std::string password_file, other_password_file;
+  std::string other_password;  ///< Read from its file, and empty for none.
   std::chrono::milliseconds auth_timeout{10'000};
   TlsFiles client_tls;
 
@@ -73,7 +74,11 @@ struct SettingInfo {
 /// which names the setting, if it is unknown or a value cannot be parsed.
 void assign(Settings& settings, std::string_view name, std::span<const std::string> values);
 
-/// Reads the password file, and checks the settings against each other. Throws std::invalid_argument.
+/// Reads the files of the passwords, and returns false if there is none. Throws std::invalid_argument, and then
+/// changes nothing.
+bool read_password_files(Settings& settings);
+
+/// Reads the password files, and checks the settings against each other. Throws std::invalid_argument.
 void complete(Settings& settings);
 
 }  // namespace geolru::server

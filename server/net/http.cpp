@@ -10,6 +10,7 @@
 #include <geolru/metrics.hpp>
 
 #include "server/log.hpp"
+#include "server/status.hpp"
 
 namespace geolru::server {
 namespace {
@@ -90,14 +91,33 @@ Probes::Answer Probes::answer(std::string_view method, std::string_view path) co
     return {MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are allowed\n"};
   if (path == "/metrics") return {MHD_HTTP_OK, metrics(node), prometheus_content_type};
   if (path == "/readyz") return readiness(node);
-  if (path != "/healthz") return {MHD_HTTP_NOT_FOUND, "the paths are /metrics, /healthz and /readyz\n"};
-  if (node != nullptr && !is_stopping_ && Steady::now() - loop_seen_at_.load() > loop_silence_max)
-    return {MHD_HTTP_SERVICE_UNAVAILABLE, "the event loop is stuck\n"};
+  if (path != "/healthz" && path != "/status")
+    return {MHD_HTTP_NOT_FOUND, "the paths are /metrics, /healthz, /readyz and /status\n"};
+  if (is_stuck()) return {MHD_HTTP_SERVICE_UNAVAILABLE, "the event loop is stuck\n"};
+  if (path == "/status") {
+    const bool serves = node != nullptr && stop_step_ == nullptr;
+    return {MHD_HTTP_OK, serves ? status_text(node->cache, node->settings.cache)
+                                : "NOT SERVING: " + progress().text + '\n'};
+  }
   return {MHD_HTTP_OK, "ok\n"};
 }
 
+bool Probes::is_stuck() const {
+  return node_ != nullptr && stop_step_ == nullptr && Steady::now() - loop_seen_at_.load() > loop_silence_max;
+}
+
+Probes::Progress Probes::progress() const {
+  if (const char* const step = stop_step_) return {Progress::stopping, std::string{"stopping: "} + step};
+  if (is_stuck()) return {Progress::stuck, "the event loop is stuck"};
+  std::string text = readiness(node_).body;
+  const bool is_warm = text.starts_with("ready") || text.starts_with("standing aside");
+  text.pop_back();
+  for (std::size_t at = 0; (at = text.find('\n', at)) != std::string::npos;) text.replace(at, 1, "; ");
+  return {is_warm ? Progress::warm : Progress::starting, text};
+}
+
 Probes::Answer Probes::readiness(const Node* node) const {
-  if (is_stopping_) return {MHD_HTTP_SERVICE_UNAVAILABLE, "stopping\n"};
+  if (stop_step_ != nullptr) return {MHD_HTTP_SERVICE_UNAVAILABLE, "stopping\n"};
   if (node == nullptr) {
     const std::lock_guard lock{mutex_};
     return {MHD_HTTP_SERVICE_UNAVAILABLE, "starting\n" + load_progress_};

@@ -1,4 +1,4 @@
-// server/net/http.hpp – serves /metrics, /healthz and /readyz on a thread of its own. Thread-safe.
+// server/net/http.hpp – serves /metrics, /healthz, /readyz and /status on a thread of its own. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -34,8 +34,14 @@ class Probes {
   void note_log_line(std::string_view text);
   /// The event loop calls this regularly. Without these calls, /healthz fails.
   void note_loop_is_alive() { loop_seen_at_ = Steady::now(); }
-  /// From now on /readyz fails, while /healthz succeeds until the process ends.
-  void note_stopping() { is_stopping_ = true; }
+  /// From now on /readyz fails, while /healthz succeeds until the process ends. `step` must be a literal.
+  void note_stopping(const char* step) { stop_step_ = step; }
+
+  struct Progress {
+    enum Phase : std::uint8_t { starting, warm, stuck, stopping } phase = starting;
+    std::string text;  ///< One line, which gives the reason for the phase.
+  };
+  [[nodiscard]] Progress progress() const;
 
   [[nodiscard]] Answer answer(std::string_view method, std::string_view path) const;
 
@@ -43,13 +49,14 @@ class Probes {
   using Steady = std::chrono::steady_clock;
 
   [[nodiscard]] static std::string metrics(const Node* node);
+  [[nodiscard]] bool is_stuck() const;
   [[nodiscard]] Answer readiness(const Node* node) const;
 
   std::atomic<const Node*> node_ = nullptr;
   mutable std::mutex mutex_;
   std::string load_progress_;  // Guarded by `mutex_`.
   std::atomic<Steady::time_point> loop_seen_at_ = Steady::now();
-  std::atomic<bool> is_stopping_ = false;
+  std::atomic<const char*> stop_step_ = nullptr;
 };
 
 class HttpServer {

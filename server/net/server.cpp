@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include "server/log.hpp"
+#include "server/status.hpp"
 
 namespace geolru::server {
 namespace {
@@ -59,7 +60,7 @@ void Sockets::remove_local_path() {
 }
 
 void fit_clients_to_open_files(Settings& settings) {
-  const std::size_t files = raise_open_files_limit(settings.max_clients + reserved_descriptors);
+  const std::size_t files = raise_open_files_limit();
   const std::size_t clients = files - std::min(files / 2, reserved_descriptors);
   if (clients >= settings.max_clients) return;
   settings.max_clients = clients;
@@ -143,12 +144,17 @@ void Server::on_connection(uv_stream_t& listener) {
   Connection& connection = connections_.try_emplace(id, *this, id, listener.type == UV_TCP).first->second;
   const std::size_t clients_max = node_.settings.max_clients;
   const bool is_crowded = connections_.size() > clients_max + closing_connections_max;
-  if (node_.sessions.size() < clients_max && !is_crowded) {
+  // Followers take descriptors too, so `max_clients` alone does not keep any free for links and probes.
+  const bool lacks_files = free_descriptors_are_below(reserved_descriptors / 2);
+  if (node_.sessions.size() < clients_max && !is_crowded && !lacks_files) {
     node_.metrics.connections.add();
     return connection.accept(listener, uses_tls ? &*tls_ : nullptr);
   }
   node_.metrics.connections_rejected.add();
-  warn("turned a client away, because max_clients (" + std::to_string(clients_max) + ") are connected");
+  warn(lacks_files && node_.sessions.size() < clients_max
+           ? "turned a client away, because few open files are left; raise the hard limit with ulimit -Hn or "
+             "LimitNOFILE"
+           : "turned a client away, because max_clients (" + std::to_string(clients_max) + ") are connected");
   connection.turn_away(listener, uses_tls ? "" : "-ERR max number of clients reached\r\n");
   if (is_crowded) connection.close();
 }
@@ -245,6 +251,12 @@ void Server::on_tick() {
   if (has_sentinel && node_.stands_aside && !stood_aside) {
     for (auto& [id, connection] : connections_) connection.finish();
   }
+  // The URL names the region's members, so it waits until they are known.
+  if (!has_logged_url_ && node_.cache.health().warm) {
+    has_logged_url_ = true;
+    if (const auto url = worker_url(node_.cache, node_.settings.cache))
+      log(LogLevel::info, "workers of this region use " + *url);
+  }
   node_.batches.on_tick(node_.now);
   failover_.on_tick(node_);
   warnings_.on_tick(node_.now);
@@ -253,8 +265,13 @@ void Server::on_tick() {
 
 void Server::on_signal(int number) {
   update_clock();
-  if (number == SIGHUP) return reload_certificates();
-  is_stopping() ? uv_stop(&loop_) : stop();
+  if (number != SIGHUP) return is_stopping() ? uv_stop(&loop_) : stop();
+  reload_certificates();
+  try {
+    if (read_password_files(node_.settings)) log(LogLevel::info, "reloaded the passwords for clients");
+  } catch (const std::invalid_argument& problem) {
+    log(LogLevel::error, std::string{problem.what()} + "; the previous passwords stay in use");
+  }
 }
 
 void Server::reload_certificates() {
@@ -271,7 +288,7 @@ void Server::stop() {
   log(LogLevel::info, "stopping");
   stop_deadline_ = node_.now + stop_timeout;
   node_.is_stopping = true;
-  probes_.note_stopping();
+  probes_.note_stopping("answering the last requests");
   // Once the listener is closed, a successor may bind the path, and the file is then no longer this server's.
   sockets_.remove_local_path();
   for (Listener& listener : listeners_) uv_close(&listener.socket.handle, nullptr);

@@ -123,6 +123,7 @@ class Server {
   std::deque<std::pair<std::uint64_t, ClientId>> doubted_;  // With the loop's time at which each doubt ends.
   ClientId last_id_ = 0;
   std::optional<Ms> stop_deadline_;
+  bool has_logged_url_ = false;
   Failover failover_;
 
   std::vector<char> read_buffer_;

@@ -1,6 +1,7 @@
 #include "server/net/socket.hpp"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/resource.h>
@@ -169,11 +170,19 @@ bool has_peer_hung_up(int descriptor) {
   return poll(&watched, 1, 0) > 0;
 }
 
-std::size_t raise_open_files_limit(std::size_t wanted) {
+std::size_t raise_open_files_limit() {
   rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return wanted;
-  const rlimit raised{std::clamp<rlim_t>(wanted, limit.rlim_cur, limit.rlim_max), limit.rlim_max};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return RLIM_INFINITY;
+  const rlimit raised{limit.rlim_max, limit.rlim_max};
   return setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
+}
+
+/// A new descriptor gets the lowest free number.
+bool free_descriptors_are_below(std::size_t count) {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < 4 * count) return false;
+  const Socket lowest{fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)};
+  return lowest.get() < 0 || static_cast<rlim_t>(lowest.get()) >= limit.rlim_cur - count;
 }
 
 }  // namespace geolru::server

@@ -44,7 +44,9 @@ void begin_listening(const Socket& socket);
 /// Returns whether the peer has closed its direction of the connection, also if unread bytes precede that.
 [[nodiscard]] bool has_peer_hung_up(int descriptor);
 
-/// Raises the limit of open files to `wanted`, as far as that is allowed. Returns the new limit.
-std::size_t raise_open_files_limit(std::size_t wanted);
+/// Raises the soft limit of open files to the hard one. Returns the new limit.
+std::size_t raise_open_files_limit();
+/// Returns true if only the last `count` descriptors below that limit are free. A tiny limit has no such reserve.
+[[nodiscard]] bool free_descriptors_are_below(std::size_t count);
 
 }  // namespace geolru::server

@@ -1,0 +1,215 @@
+#include "server/status.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <filesystem>
+#include <set>
+#include <tuple>
+
+#include <geolru/config.hpp>
+
+#include "server/keys/databases.hpp"
+#include "server/log.hpp"
+
+namespace geolru::server {
+namespace {
+
+using std::chrono::milliseconds;
+using Row = std::vector<std::string>;
+
+constexpr std::size_t screen_columns = 100;
+
+/// Quotes a name that could be taken for several cells, or could control a terminal.
+std::string as_cell(std::string_view name) {
+  if (name.empty()) return "-";
+  return std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; }) ? std::string{name}
+                                                                               : in_quotes(name);
+}
+
+std::string counted(std::size_t count, const std::string& noun) {
+  return std::to_string(count) + ' ' + noun + (count == 1 ? "" : "s");
+}
+
+std::string size_text(std::size_t bytes) {
+  const int shift = bytes >> 30 != 0 ? 30 : bytes >> 20 != 0 ? 20 : 10;
+  std::array<char, 32> text{};
+  std::snprintf(text.data(), text.size(), "%.1f %ciB", static_cast<double>(bytes) / (1 << shift),
+                "KMG"[shift / 10 - 1]);
+  return text.data();
+}
+
+std::string table_text(const std::vector<Row>& rows) {
+  std::vector<std::size_t> widths(rows.front().size());
+  for (const Row& row : rows)
+    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  std::string text = "\n";
+  for (const Row& row : rows) {
+    for (std::size_t i = 0; i + 1 < row.size(); ++i)
+      text.append(row[i]).append(widths[i] + 2 - row[i].size(), ' ');
+    text += row.back() + '\n';
+  }
+  return text;
+}
+
+std::string bullet(std::string_view words) {
+  std::string text = "- ";
+  for (std::size_t end = 0;
+       words.size() > screen_columns - 2 && (end = words.rfind(' ', screen_columns - 2)) != words.npos;
+       words.remove_prefix(end + 1))
+    text.append(words.substr(0, end)).append("\n  ");
+  return text.append(words) + '\n';
+}
+
+/// Returns the members by region and zone, without the earlier runs of one that has restarted.
+std::vector<Member> present_members(const Cache& cache) {
+  const std::vector<Member> all = cache.members();
+  std::vector<Member> members = all;
+  std::erase_if(members, [&](const Member& member) {
+    return !member.self && !member.linked && member.state != MemberState::alive &&
+           std::ranges::any_of(all, [&](const Member& other) {
+             return other.name == member.name && other.region == member.region && other.since > member.since;
+           });
+  });
+  std::ranges::sort(members, {},
+                    [](const Member& each) { return std::tie(each.region, each.zone, each.name); });
+  return members;
+}
+
+std::string members_text(const std::vector<Member>& members, const Options& options) {
+  std::vector<Row> rows{{"REGION", "ZONE", "NAME", "ADDRESS", "LAG", "CAPACITY", "STATE"}};
+  for (const Member& member : members) {
+    std::string state{state_name(member.state)};
+    if (member.self) state += ", this node";
+    if (member.stands_aside) state += ", stands aside";
+    if (member.alive && !member.self && !member.linked && member.region == options.region)
+      state += ", no link";
+    const auto is_namesake = [&](const Member& other) {
+      return (other.self || other.linked) && other.name == member.name && other.region == member.region;
+    };
+    if (std::ranges::count_if(members, is_namesake) > 1) state += ", duplicate name";
+    const bool has_lag = member.lag_known && !member.self && member.state != MemberState::left;
+    rows.push_back({as_cell(member.region), as_cell(member.zone), as_cell(member.name),
+                    as_cell(member.address), has_lag ? std::to_string(member.lag.count()) + " ms" : "-",
+                    member.capacity_bytes != 0 ? size_text(member.capacity_bytes) : "-", state});
+  }
+  return table_text(rows);
+}
+
+std::string prefix_cell(const std::string& prefix) {
+  const unsigned database = database_of(prefix);
+  const std::string cell = prefix.empty() ? "*" : as_cell(std::string{client_key(prefix)} + '*');
+  return database == 0 ? cell : "db" + std::to_string(database) + '/' + cell;
+}
+
+std::string percent_encoded(std::string_view text, std::string_view also_plain = "") {
+  std::string encoded;
+  for (const char c : text) {
+    const bool is_plain = (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
+                          c == '-' || c == '.' || c == '_' || also_plain.find(c) != std::string_view::npos;
+    std::array<char, 4> escape{};
+    std::snprintf(escape.data(), escape.size(), "%%%02X", static_cast<unsigned char>(c));
+    is_plain ? encoded += c : encoded += escape.data();
+  }
+  return encoded;
+}
+
+std::string duration_text(milliseconds time) {
+  for (const auto& [unit, ms] : {std::pair{"d", 86'400'000}, {"h", 3'600'000}, {"m", 60'000}, {"s", 1'000}})
+    if (time.count() % ms == 0) return std::to_string(time.count() / ms) + unit;
+  return std::to_string(time.count()) + "ms";
+}
+
+/// Prefers the seeds of this region, because they outlast the members' addresses. A seed that is not known to
+/// lead anywhere may belong to a member that has yet to start.
+std::vector<std::string> hosts_for_workers(const Cache& cache, const Options& options) {
+  std::vector<std::string> hosts;
+  std::set<std::string> far_seeds;
+  const auto add = [&](const std::string& host) {
+    if (!host.empty() && std::ranges::count(hosts, host) == 0) hosts.push_back(host);
+  };
+  const std::vector<Member> members = present_members(cache);
+  for (const Member& member : members)
+    member.region == options.region ? add(member.seed) : void(far_seeds.insert(member.seed));
+  if (hosts.empty()) {
+    for (const Member& member : members)
+      if (member.region == options.region && member.alive) add(member.address);
+  }
+  for (const std::string& list : options.seeds) {
+    for (const std::string& seed : parse_address_list(list)) {
+      const bool has_port = seed.find(':') != std::string::npos && !seed.ends_with(']');
+      if (const std::string address = has_port ? seed : seed + ":7400"; !far_seeds.contains(address))
+        add(address);
+    }
+  }
+  if (std::array<char, 256> own{}; hosts.empty() && gethostname(own.data(), own.size() - 1) == 0)
+    add(own.data() + options.listen.substr(options.listen.rfind(':')));
+  return hosts;
+}
+
+}  // namespace
+
+std::string_view state_name(MemberState state) {
+  constexpr std::array<std::string_view, 4> names{"alive", "suspect", "unreachable", "left"};
+  return names.at(static_cast<std::size_t>(state));
+}
+
+std::string status_text(const Cache& cache, const Options& options) {
+  const Health health = cache.health();
+  const Stats stats = cache.stats();
+  const std::vector<Member> members = present_members(cache);
+  std::string remarks;
+  for (const Problem& problem : health.problems) remarks += bullet(problem.code + ": " + problem.text);
+  std::vector<Row> lists{{"LIST", "PREFIX", "MATCHES"}};
+  std::set<std::string> unmatched;
+  for (const auto& [list, prefix, matches] : cache.usage().prefixes) {
+    lists.push_back({list, prefix_cell(prefix), std::to_string(matches)});
+    if (matches == 0 && stats.entries != 0 && unmatched.insert(prefix).second)
+      remarks += bullet(prefix_cell(prefix) + " of " + list +
+                        " has matched no key since this node started; if such keys are in "
+                        "use, compare it with their whole names, including any prefix that a client adds");
+  }
+  std::set<std::string_view> regions;
+  for (const Member& member : members)
+    if (member.alive) regions.insert(member.region);
+
+  std::string text = !health.problems.empty()
+                         ? "DEGRADED: " + counted(health.problems.size(), "problem") + ", "
+                     : health.warm ? "OK: "
+                                   : "JOINING: " + std::to_string(stats.copy_percent) + " % copied, ";
+  text += counted(stats.members, "member") + " alive in " + counted(regions.size(), "region") +
+          " of cluster " + as_cell(options.cluster);
+  if (!unmatched.empty()) text += "; unmatched prefixes: " + std::to_string(unmatched.size());
+  text += '\n' + remarks + members_text(members, options);
+  text += "\nThis node holds " + size_text(stats.bytes) + " of " + size_text(stats.capacity_bytes) + " (" +
+          std::to_string(stats.bytes / std::max<std::size_t>(stats.capacity_bytes / 100, 1)) + " %) in " +
+          counted(stats.entries, "value") + ", and has " + counted(health.followers, "follower") + ".\n";
+  if (!options.kept_keys.empty())
+    text += "Kept keys fill " + std::to_string(stats.kept_percent) + " % of their room.\n";
+  return lists.size() > 1 ? text + table_text(lists) : text;
+}
+
+std::optional<std::string> worker_url(const Cache& cache, const Options& options) {
+  if (options.listen.empty() || !options.serve_followers) return std::nullopt;
+  std::string url = "geolru://";
+  for (std::string_view host : hosts_for_workers(cache, options)) {
+    if (host.ends_with(":7400")) host.remove_suffix(5);
+    url += (url.ends_with('/') ? "" : ",") + percent_encoded(host, "[]:");
+  }
+  url += '/' + percent_encoded(options.cluster) + "?region=" + percent_encoded(options.region);
+  const auto add_time = [&](const char* name, milliseconds time, milliseconds usual = {}) {
+    if (time != usual) url.append("&").append(name).append("=").append(duration_text(time));
+  };
+  add_time("max_ttl", options.max_ttl);
+  add_time("other_max_ttl", options.other_max_ttl);
+  add_time("max_drift", options.max_drift, Options{}.max_drift);
+  add_time("source_lag", options.source_lag);
+  if (constexpr std::chrono::minutes ttl{10}; options.max_ttl >= ttl) add_time("ttl", ttl);
+  if (!options.secret_file.empty())
+    url += "&secret_file=" + percent_encoded(std::filesystem::absolute(options.secret_file).string(), "/");
+  return options.insecure ? url + "&insecure=true" : url;
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,20 @@
+// server/status.hpp – describes the cluster in plain text, from what this node already knows. Thread-safe.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <geolru/cache.hpp>
+
+namespace geolru::server {
+
+[[nodiscard]] std::string_view state_name(MemberState state);
+
+/// Returns a verdict, the problems, the members, and this node's fill and lists. It has no key and no secret.
+[[nodiscard]] std::string status_text(const Cache& cache, const Options& options);
+
+/// Returns the URL with which a worker of this region follows its members, or nullopt if this node takes none.
+[[nodiscard]] std::optional<std::string> worker_url(const Cache& cache, const Options& options);
+
+}  // namespace geolru::server

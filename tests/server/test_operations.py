@@ -1,0 +1,116 @@
+"""What an operator sees and does: the status, the warnings, the passwords, and the reports to systemd."""
+import re
+import signal
+import socket
+import subprocess
+
+import pytest
+
+from harness import Error
+from rig import PATIENCE, Process, eventually, reserved_port, run
+
+
+def url_of(server):
+    return eventually(lambda: re.search(r"geolru://\S+", server.log()), "the URL")[0]
+
+
+def test_the_status_shows_members_and_lists_but_no_key(world):
+    first, second = world.start_pair("--http", "any", "--zone", "zone one", "--secret", "a secret of 17 B.",
+                                     "--session-keys", "session:,sesion:")
+    second.connect()("SET", "session:hidden", 1)
+    eventually(lambda: re.search(r"session_keys +session:\* +1\n", first.http("/status")[1]), "the match")
+    text = eventually(lambda: re.match("(?s)OK: 2 members alive in 2 regions.*", first.http("/status")[1]))[0]
+    assert "unmatched prefixes: 1\n- sesion:* of session_keys has matched no key" in text
+    assert re.search(r'\neu +"zone one" .* 64.0 MiB +alive, this node\nus .* \d+ ms +64.0 MiB +alive\n', text)
+    assert not re.search("hidden|of 17 B|geolru://", text)
+    assert f"Workers use {url_of(first)}\n" in first.connect()("GEOLRU.STATUS").decode()
+
+
+def test_the_status_begins_with_the_problems(world):
+    with reserved_port() as port:
+        server = world.start("--http", "any", "--seed", f"127.0.0.1:{port}")
+        eventually(lambda: re.match(r"DEGRADED: 1 problem.*\n- seed_unreachable", server.http("/status")[1]))
+    assert "seeds is set without listen" in server.log()
+
+
+@pytest.mark.parametrize("max_ttl, times", [("14d", "max_ttl=14d&source_lag=1500ms&ttl=10m"),
+                                            ("90s", "max_ttl=90s&source_lag=1500ms")])
+def test_the_logged_url_names_the_own_region_and_lets_an_operator_look_in(world, max_ttl, times):
+    flags = "--max-ttl", max_ttl, "--source-lag", "1.5s", "--cluster", "a shop/&"
+    _, server = world.start_pair(*flags)
+    assert url_of(server) == f"geolru://{server.node_address()}/a%20shop%2F%26?region=us&{times}"
+    if not (node := world.build / "demo/geolru-node").exists():
+        pytest.skip("the demo is not built")
+    with Process([node, url_of(server)], stdin=subprocess.PIPE, stdout=subprocess.PIPE):
+        eventually(lambda: b"has 1 follower." in server.connect()("GEOLRU.STATUS"), "the follower")
+    assert len(server.members()) == 2
+    with Process([node, url_of(server), "--max-ttl=1h"], None, world.folder / "log", stdin=subprocess.PIPE,
+                 stdout=subprocess.PIPE) as refused:
+        eventually(lambda: re.search(r"set max_ttl to (1209600000|90000) ms on the follower", refused.log()))
+    assert "deploy" not in refused.log() + server.log()
+
+
+def test_a_duplicate_name_gets_a_warning_only_within_a_region(world):
+    assert "this node's name" not in world.start_pair("--name", "one")[0].log()
+    server = world.start_region(2, "--name", "one")[0]
+    eventually(lambda: "has this node's name" in server.log(), "the warning")
+    assert server.connect()("GEOLRU.STATUS").count(b"duplicate name") == 2
+
+
+def test_a_misspelt_variable_gets_a_warning_and_the_url_is_ignored(world):
+    status, output = world.check(environment={"GEOLRU_PASWORD_FILE": "x", "GEOLRU_URL": "geolru://a"})
+    assert status == 0 and "set GEOLRU_PASSWORD_FILE" in output and "URL" not in output
+
+
+def test_sighup_rotates_the_password(world):
+    files = [world.folder / "first", world.folder / "second"]
+    files[0].write_text("old\n")
+    files[1].write_text("\n")
+    server = world.start("--password-file", files[0], "--other-password-file", files[1])
+    linked = server.connect()
+    linked("AUTH", "old")
+    both = {"old", "new"}
+    for first, second, accepted in ("old", "new", both), ("", "", both), ("new", "", {"new"}):
+        reloads = server.log().count("passwords")
+        files[0].write_text(first)
+        files[1].write_text(second)
+        server.process.send_signal(signal.SIGHUP)
+        eventually(lambda: server.log().count("passwords") > reloads, "the reload")
+        assert {word for word in ("old", "new", "") if server.connect()("AUTH", word) == "OK"} == accepted
+    assert linked("PING") == "PONG"
+
+
+def test_systemd_hears_why_a_start_waits_and_when_it_has_ended(world):
+    def next_with(word):
+        while word not in (message := manager.recv(4096).decode()):
+            assert "READY=1" not in message
+        return message
+
+    seed = world.start("--listen", "127.0.0.1:0", "--max-ttl", "1h")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(f"\0{world.folder}")
+        manager.settimeout(PATIENCE)
+        how = {"NOTIFY_SOCKET": f"@{world.folder}"}
+        flags = "--listen", "127.0.0.1:0", "--seed", seed.node_address()
+        refused = world.start(*flags, environment=how)
+        assert "EXTEND_TIMEOUT_USEC=" in next_with("max_ttl differs")
+        refused.kill()
+        server = world.start(*flags, "--max-ttl", "1h", "--drain-timeout", "3s", environment=how)
+        assert next_with("READY=1").startswith("STATUS=ready")
+        assert server.connect(3)("GEOLRU.HEALTH")["warm"]
+        with seed.frozen():
+            server.connect()("SET", "unsent", 1)
+            server.process.terminate()
+            assert "EXTEND_TIMEOUT_USEC=" in next_with("STATUS=stopping: ")
+        assert server.process.wait(PATIENCE) == 0
+
+
+def test_a_sentinel_takes_the_pattern_for_all_channels(world):
+    assert world.start("--sentinel-name", "cache").connect()("PSUBSCRIBE", "*") == [b"psubscribe", b"*", 1]
+    assert isinstance(world.start("--sentinel-name", "cache").connect()("SUBSCRIBE", "*"), Error)
+
+
+def test_the_server_raises_its_limit_of_open_files(world):
+    script = 'ulimit -Sn 600; "$0" --port any & until grep -q "files *$(ulimit -Hn) " /proc/$!/limits; ' \
+             'do sleep 0.05; done; kill $!'
+    assert run(["sh", "-c", script, world.program], forks=True)[0] == 0
