@@ -1,4 +1,4 @@
-"""Runs a lasting member for followers. The GEOLRU_ variables configure it, except for GEOLRU_FOLLOW.
+"""Runs a lasting member for followers. The GEOLRU_ variables configure it, except FOLLOW and URL.
 
 On SIGTERM or SIGINT, the member hands its keys to its neighbours and exits.
 """
@@ -18,6 +18,7 @@ from . import _snapshots
 from ._cache import Cache
 from ._member import REPLACED
 from ._process import logger
+from ._succession import Succession
 
 _STOP_SIGNALS = {signal.SIGTERM, signal.SIGINT, REPLACED}
 _DRAINING_SECONDS_MAX = 20
@@ -84,7 +85,7 @@ def _open(has_parent: bool) -> Cache:
     try:
         return cache.__enter__()
     except OSError as error:
-        if not has_parent or "snapshot_dir" not in str(error):
+        if not has_parent or "snapshot_dir" not in str(error) or "GEOLRU_SNAPSHOT_DIR" not in os.environ:
             raise
         logger.error("%s. The member runs without snapshots", error)
         del os.environ["GEOLRU_SNAPSHOT_DIR"]
@@ -105,12 +106,15 @@ def _report(pipe: int | None, line: str) -> None:
 
 def _serve(cache: Cache, parent: int | None, pipe: int | None) -> None:
     _report(pipe, state := "started")
+    succession = Succession(cache)
     while parent in (None, os.getppid()) and not _STOP_SIGNALS & signal.sigpending():
-        if pipe is not None and state != "warm" and (health := cache.health()).warm and health.caught_up:
+        if pipe is None:  # Otherwise gunicorn's master says whether this member is replaced.
+            succession.claim()
+        elif state != "warm" and (health := cache.health()).warm and health.caught_up:
             if state != (state := "warm" if _has_neighbour(cache) else "alone"):
                 _report(pipe, state)
         time.sleep(_POLL_SECONDS)
-    if REPLACED in signal.sigpending() and _has_neighbour(cache):
+    if (REPLACED in signal.sigpending() or succession.is_replaced()) and _has_neighbour(cache):
         cache._node().forgo_snapshot()
     cache.drain(_DRAINING_SECONDS_MAX)
 
@@ -120,6 +124,8 @@ def main() -> None:
     given = _arguments()
     if not (address := os.environ.get("GEOLRU_LISTEN", "").strip()):
         sys.exit("geolru: followers need an address to dial; set GEOLRU_LISTEN, such as 127.0.0.1:7400")
+    if given.report is None:  # Only gunicorn's member takes its cluster from the workers' URL.
+        os.environ.pop("GEOLRU_URL", None)
     os.environ.update(GEOLRU_FOLLOW="false", GEOLRU_SERVE_FOLLOWERS="true")
     logging.basicConfig(level=logging.INFO, format="[%(asctime)s] [geolru] [%(levelname)s] %(message)s")
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)

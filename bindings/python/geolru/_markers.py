@@ -6,12 +6,17 @@ import errno
 import socket
 
 
+def hold(name: str) -> socket.socket:
+    """Claims a name until the result is closed. Raises OSError if it is taken."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as marker:
+        marker.bind(f"\0geolru-{name}")
+        return marker.dup()
+
+
 def claim(name: str) -> bool:
     """Returns False if the name is taken."""
     try:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as marker:
-            marker.bind(f"\0geolru-{name}")
-            marker.detach()
+        hold(name).detach()
     except OSError as error:
         return error.errno != errno.EADDRINUSE
     return True
