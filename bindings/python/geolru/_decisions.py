@@ -1,6 +1,7 @@
 """The atomic calls as generators, which yield each request that they wait for, for threads and tasks."""
 import asyncio
 import enum
+import time
 from collections.abc import Callable, Generator, Iterable
 from typing import Any, Literal, NamedTuple, TypeVar, cast
 
@@ -22,8 +23,10 @@ Steps = Generator[_core.Pending | Fetch, Any, R]
 
 _WRITTEN, _DECLINED, _UNREACHABLE, _UNKNOWN = range(4)
 
-# A follower's write has a second to reach its member, so a batch goes out in parts of at most these sizes.
-_PART_WRITES, _PART_BYTES = 1024, 1 << 20
+# A follower's write has a second to reach its member, so a batch goes out in parts. A part's size doubles
+# after an answer within `_PART_SECONDS`, and halves after a later one.
+_PART_BYTES_MIN, _PART_BYTES_MAX, _PART_SECONDS = 1 << 15, 1 << 20, 0.2
+_WRITE_BYTES = 512  # What a write counts beside its value.
 
 
 class _Keep(enum.Enum):
@@ -118,13 +121,15 @@ def written(replica: Replica, writes: Iterable[tuple[_core.Pending, int]],
 
     Iterating over `writes` begins each write, and yields it with its size.
     """
-    part, size = [], 0
+    part, size, size_max, began = [], 0, _PART_BYTES_MIN, time.monotonic()
     for last, its_size in writes:
         part.append(last)
-        size += its_size
-        if len(part) == _PART_WRITES or size >= _PART_BYTES:
+        size += its_size + _WRITE_BYTES
+        if size >= size_max:
             yield from (write for write in reversed(part) if not write.has_ended())
-            part, size = [], 0
+            size_max = size_max * 2 if time.monotonic() - began <= _PART_SECONDS else size_max // 2
+            size_max = max(_PART_BYTES_MIN, min(size_max, _PART_BYTES_MAX))
+            part, size, began = [], 0, time.monotonic()
     yield from (write for write in reversed(part) if not write.has_ended())
     token = last.token()
     is_confirmed = replica.role.writes_wait and replica.confirms_writes
