@@ -71,6 +71,15 @@ def site(stack):  # noqa: F811
     return Site(stack)
 
 
+def test_the_member_takes_its_cluster_from_the_url_of_the_workers(site):
+    del site.variables["GEOLRU_FOLLOW"]
+    site.variables["GEOLRU_URL"] = f"geolru://127.0.0.1:{site.listen}/shop?max_ttl=14d"
+    site.start()
+    site.ask("/")
+    with geolru.Cache.from_url(site.variables["GEOLRU_URL"]) as cache:
+        assert cache.wait_ready(PATIENCE) and len(site.members()) == 1
+
+
 @needs_root
 def test_the_member_takes_the_user_of_the_workers_and_keeps_the_snapshot_of_root(site):
     site.start()

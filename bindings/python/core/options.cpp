@@ -80,6 +80,10 @@ Ref options_read_environment(Options& options, Arguments) {
   return list_of(warnings, to_text);
 }
 
+void options_read_url(Options& options, Arguments arguments) {
+  options = options_from_url(key_of(arguments[0]), options);
+}
+
 void options_check(Options& options, Arguments) { check_options(options); }
 
 /// Returns the options that the Python code acts on.
@@ -145,8 +149,8 @@ void define_options(PyObject* module) {
       module, "geolru._core.Options",
       {entry<options_set>("set"), entry<options_add_secret>("add_secret"),
        entry<options_set_clock>("set_clock"), entry<options_read_environment>("read_environment"),
-       entry<options_check>("check"), entry<options_summary>("summary"), entry<options_mismatch>("mismatch"),
-       entry<options_open>("open")});
+       entry<options_read_url>("read_url"), entry<options_check>("check"), entry<options_summary>("summary"),
+       entry<options_mismatch>("mismatch"), entry<options_open>("open")});
   add_functions(
       module, {entry<options_create>("options"), entry<clock_create>("clock"),
                entry<options_describe>("describe_options"), entry<options_parse_duration>("parse_duration")});

@@ -9,7 +9,7 @@ import weakref
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from . import _core, _decisions, _namespaces, _unshared
+from . import _core, _decisions, _namespaces, _signature, _unshared
 from ._cache import Cache
 from ._decisions import KEEP, CallTerms, Fetch, R, Steps, Unreachable
 from ._loads import _task_loads, _thread_loads
@@ -31,10 +31,10 @@ _emptied: weakref.WeakSet[Cache] = weakref.WeakSet()  # The caches that have war
 _COPY_CHECK_MS = 1000
 
 
-def make_cache(settings: Mapping[str, Any]) -> Cache:
+def make_cache(settings: Mapping[str, Any], url: str | None = None) -> Cache:
     """Both frameworks cache their own response objects, so the codec is pickle unless another is set."""
-    options: dict[str, Any] = {"codec": "pickle", "confirm_writes": True, **settings}
-    cache = Cache.from_env(**options) if options.pop("from_env", True) else Cache(**options)
+    options: dict[str, Any] = {"codec": "pickle", "confirm_writes": None if url else True, **settings}
+    cache = _signature.construct(Cache, url, options.pop("from_env", True), options)
     _unshared.warn_if_unshared(cache)
     return cache
 
@@ -312,9 +312,13 @@ class Backend:
             yield from self._fetch(keys)
         return [place for place in self._candidates(keys) if not self._is_rivals(place)]
 
-    def delete_many(self, keys: list[str]) -> Steps[bool]:
-        """Erases the keys on every node, and returns whether this one, or its member, held any."""
-        places = yield from self._own_places(keys)
+    def delete_many(self, keys: list[str]) -> Steps[None]:
+        if places := (yield from self._own_places(keys)):
+            yield from _decisions.erase(self._cache._own(), places)
+
+    def delete(self, key: str) -> Steps[bool]:
+        """Erases the key on every node, and returns whether this one, or its member, held it."""
+        places = yield from self._own_places([key])
         if self._cache._own().role.has_own_entries:
             was_held = any(place in self._cache for place in places)
         else:

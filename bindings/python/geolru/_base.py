@@ -25,12 +25,13 @@ def as_keys(keys: Iterable[K]) -> tuple[K, ...]:
 
 class Base(_core.Reader):
     _reads_environment = False
+    _url: str | None = None  # Set if the cache was made from one, and so does not use gunicorn's member.
     # Only for a process with one cache. Several find their own snapshots by the order in which they open.
     _prefers_newest_snapshot = False
 
     def _configure(self, codec: str | _codecs.Codec, loader: Callable[[Any], Any] | None, log: Log | None,
                    options: Mapping[str, Any]) -> None:
-        self._options = _options.parse(options, self._reads_environment)
+        self._options = _options.parse(options, self._reads_environment, self._url)
         self._codec = _codecs.resolve(codec)
         self._loader = loader
         self._log = log or _process.logger.log

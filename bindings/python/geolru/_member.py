@@ -10,6 +10,7 @@ import time
 from typing import Any
 
 from . import _base, _core, _markers, _process
+from ._options import variable
 
 REPLACED = signal.SIGRTMIN
 """Stops a member like SIGTERM, but without a snapshot, whose return the successor would have to await."""
@@ -24,8 +25,13 @@ _SECRETS = {"GEOLRU_SECRET", "GEOLRU_SECRETS", "GEOLRU_SECRET_FILE"}
 
 def is_wanted() -> bool:
     options = _core.options()
-    options.set("follow", os.environ.get("GEOLRU_FOLLOW", "").strip() or "false")
-    return bool(options.summary()["follow"] and os.environ.get("GEOLRU_LISTEN", "").strip())
+    if not variable("listen"):
+        return False
+    if variable("url"):
+        options.read_url(variable("url"))
+    if variable("follow"):
+        options.set("follow", variable("follow"))
+    return bool(options.summary()["follow"])
 
 
 def _variables() -> dict[str, str]:
@@ -154,7 +160,8 @@ class MemberProcess:
             raise ValueError(f"it would refuse a node with the new {name}. Rotate a secret in three reloads, "
                              "and restart gunicorn for other changes")
         for cache in list(_base.caches.values()):
-            if cache._options.summary()["follow"] and (name := cache._options.mismatch(new)):
+            if not cache._url and cache._options.summary()["follow"] and (
+                    name := cache._options.mismatch(new)):
                 raise ValueError(f"the preloaded application keeps its {name} until gunicorn restarts")
 
     def _review_successor(self) -> None:

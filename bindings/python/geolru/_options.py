@@ -9,6 +9,7 @@ import math
 import numbers
 import os
 import re
+import urllib.parse
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Literal, NamedTuple, NewType, get_args
 
@@ -202,13 +203,13 @@ def _flattened(given: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
             yield name, value
 
 
-def _address(value: Any) -> Any:
+def _address(value: Any, is_list: bool) -> Any:
     """Turns a host and a port, as the socket module or JSON has them, into text. Other values stay."""
     if not (isinstance(value, (tuple, list)) and len(value) in (2, 4) and isinstance(value[1], (int, str))):
         return value
     host, port = str(value[0] or "").strip(), str(value[1]).strip()
-    if not (port.isdigit() or isinstance(value, tuple) and port.isalnum()):  # These are several addresses.
-        return value
+    if not (port.isdigit() or not is_list and isinstance(value, tuple) and port.isalnum()):
+        return value  # These are several addresses.
     return f"[{host}]:{port}" if ":" in host and not host.startswith("[") else f"{host}:{port}"
 
 
@@ -218,7 +219,7 @@ def _text(name: str, value: Any) -> str | bytes:
     if name == "listen" and str(value).strip().isdigit():
         value = ("", value)
     if _TYPES[name] == "ADDRESS" or name == "seeds":
-        value = _address(value)
+        value = _address(value, name == "seeds")
     if isinstance(value, (str, bytes, os.PathLike)):
         return os.fsencode(value)
     if isinstance(value, float) and (value.is_integer() or _TYPES[name] == "SIZE" and 1 < value < math.inf):
@@ -235,10 +236,7 @@ def _warn_once(text: str) -> None:
     logging.getLogger("geolru").warning("%s", text)
 
 
-def parse(given: Mapping[str, Any], from_env: bool) -> _core.Options:
-    """Returns checked options. Raises TypeError for an unknown name, and ValueError for a bad value."""
-    options = _core.options()
-    options.set("share_port", "true")
+def _apply(options: _core.Options, given: Mapping[str, Any]) -> None:
     for name, value in _flattened(given):
         if name == "clock":
             if not isinstance(value, ManualClock):
@@ -254,8 +252,46 @@ def parse(given: Mapping[str, Any], from_env: bool) -> _core.Options:
             if not isinstance(secret, (str, bytes)):
                 raise TypeError(f"geolru: secrets holds a {type(secret).__name__}; a secret is str or bytes")
             options.add_secret(os.fsencode(secret))
-    if from_env:
-        for warning in options.read_environment():
-            _warn_once(warning)
+
+
+def variable(option: str) -> str:
+    """Returns the value of an option's variable, which is empty if that is unset."""
+    return os.environ.get(f"GEOLRU_{option.upper()}", "").strip()
+
+
+def _only_implied(url: str) -> set[str]:
+    """Returns the options that a URL implies without naming them. Every other source overrides these."""
+    query = url.partition("#")[0].partition("?")[2]
+    return {"follow", "confirm_writes"} - set(urllib.parse.parse_qs(query))
+
+
+def _apply_url(options: _core.Options, url: str, given: Mapping[str, Any], from_env: bool) -> None:
+    """The URL overrides the variables that `options` has, and the arguments override both."""
+    if not isinstance(url, str):
+        raise TypeError(f"geolru: the URL is a {type(url).__name__}; pass text that begins with geolru://")
+    for name in ("listen", "advertise"):  # These belong to the member of this host.
+        options.set(name, "")
+    options.read_url(url)
+    for name in filter(variable, _only_implied(url) if from_env else ()):
+        options.set(name, variable(name))
+    if any(given.get(name) for name in ("secrets", "secret_file", "tls", "tls_certificate")):
+        for name in ("secrets", "secret_file"):
+            options.set(name, "")
+    _apply(options, given)
+
+
+def parse(given: Mapping[str, Any], from_env: bool, url: str | None = None) -> _core.Options:
+    """Returns checked options. Raises TypeError for an unknown name, and ValueError for a bad value."""
+    options = _core.options()
+    options.set("share_port", "true")
+    if url is None:
+        _apply(options, given)
+    for warning in options.read_environment() if from_env else ():
+        _warn_once(warning)
+    if url is not None:
+        _apply_url(options, url, given, from_env)
+    elif from_env and variable("url"):
+        _apply(options, {name: given.get(name) for name in _only_implied(variable("url"))
+                         if not variable(name)})
     options.check()
     return options

@@ -2,16 +2,17 @@
 
     CACHES = {"default": {
         "BACKEND": "geolru.django.GeolruCache",
-        "OPTIONS": {"region": "eu-west", "listen": ":7400", "seeds": ["cache.us.internal:7400"]},
+        "LOCATION": "geolru://eu-a,eu-b/shop?region=eu-west",
     }}
 
-OPTIONS are the arguments of geolru.Cache.from_env, in either case. With `"from_env": False`, the `GEOLRU_`
-variables are ignored. LOCATION is a name and no address. It tells apart caches that have the same
-options, as for LocMemCache, also within one cluster.
+OPTIONS are the arguments of geolru.Cache.from_url, or without a URL those of geolru.Cache.from_env, in either
+case. With `"from_env": False`, the `GEOLRU_` variables are ignored. A URL's fragment, or a LOCATION that is
+no URL, is a name. It tells apart caches within one cluster, and must be equal in all regions.
 """
 import asyncio
 import copy
 import re
+import urllib.parse
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -48,10 +49,30 @@ def _counted(key: Any, result: Any) -> Any:
     return result
 
 
-def _name_of(params: Mapping[str, Any]) -> str:
+def _location_of(params: Mapping[str, Any]) -> str:
     """LOCATION may be a list of servers."""
     location = params.get("LOCATION") or ()
     return ",".join(str(each).strip() for each in ([location] if isinstance(location, str) else location))
+
+
+def _url_of(params: Mapping[str, Any]) -> str | None:
+    return location if (location := _location_of(params)).startswith("geolru://") else None
+
+
+def _name_of(params: Mapping[str, Any]) -> str:
+    """Returns the name of the entries that `clear` removes."""
+    url = _url_of(params)
+    return urllib.parse.unquote(url.partition("#")[2]) if url else _location_of(params)
+
+
+def _may_share_cluster(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
+    """Ignores the variables, so that all regions come to the same answer."""
+    def cluster_of(params: Mapping[str, Any]) -> Any:
+        path = re.match(r"geolru://[^/?#]*/([^/?#]+)", _url_of(params) or "")
+        return _options_of(params).get("cluster", path and urllib.parse.unquote(path[1]))
+
+    clusters = {cluster_of(one), cluster_of(other)}
+    return len(clusters) == 1 or None in clusters and bool(_url_of(one) or _url_of(other))
 
 
 def _options_of(params: Mapping[str, Any]) -> dict[str, Any]:
@@ -62,15 +83,16 @@ def _options_of(params: Mapping[str, Any]) -> dict[str, Any]:
     return options
 
 
-def _shared_cache(location: str, options: Mapping[str, Any]) -> Cache:
+def _shared_cache(location: str, url: str | None, options: Mapping[str, Any]) -> Cache:
     """Returns the one Cache for these settings, since Django makes a back end for each thread and task."""
     identity = repr((location, sorted(options.items())))
     if identity not in _caches:
-        made = _backend.make_cache(options)
+        made = _backend.make_cache(options, url)
         is_first = _caches.setdefault(identity, made) is made
-        if is_first and any(_ADDRESS.search(name.strip()) for name in re.split("[,;]", location)):
+        if is_first and not url and any(_ADDRESS.search(name.strip()) for name in re.split("[,;]", location)):
             logger.warning("The LOCATION %r looks like an address, but geolru takes it as a name, and "
-                           "connects to nothing there. To join others, set `listen` and `seeds` in OPTIONS",
+                           "connects to nothing there. To join others, use a URL that begins with "
+                           "geolru://, or set `listen` and `seeds` in OPTIONS",
                            re.sub(r"//[^/]*@", "//", location))  # A URL may hold a password.
     return _caches[identity]
 
@@ -98,14 +120,16 @@ class GeolruCache(BaseCache):  # type: ignore
 
     def __init__(self, location: str, params: Mapping[str, Any]) -> None:
         super().__init__(params)
-        self._location, options = _name_of({"LOCATION": location}), _options_of(params)
+        params = {**params, "LOCATION": location}
+        self._location, url = _name_of(params), _url_of(params)
         try:
-            self.cache = _shared_cache(self._location, options)
+            self.cache = _shared_cache(_location_of(params), url, _options_of(params))
         except (TypeError, ValueError) as error:
-            raise ImproperlyConfigured(f"OPTIONS of the cache: {error}") from error
+            settings_at_fault = "LOCATION or OPTIONS" if url else "OPTIONS"
+            raise ImproperlyConfigured(f"{settings_at_fault} of the cache: {error}") from error
         has_rivals = any(
             _name_of(other) != self._location and other.get("KEY_PREFIX", "") == self.key_prefix
-            and _options_of(other).get("cluster") == options.get("cluster")
+            and _may_share_cluster(other, params)
             for other in _configured().values())
         self._entries = _backend.Backend(self.cache, _namespaces.tag_of("django", self._location), has_rivals)
 
@@ -231,10 +255,10 @@ class GeolruCache(BaseCache):  # type: ignore
         return _counted(key, await self._entries.arun(steps))
 
     def delete(self, key: Any, version: int | None = None) -> bool:
-        return self._entries.run(self._entries.delete_many([self._key(key, version)]))
+        return self._entries.run(self._entries.delete(self._key(key, version)))
 
     async def adelete(self, key: Any, version: int | None = None) -> bool:
-        return await self._entries.arun(self._entries.delete_many([self._key(key, version)]))
+        return await self._entries.arun(self._entries.delete(self._key(key, version)))
 
     def delete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
         self._entries.run(self._entries.delete_many([self._key(key, version) for key in keys]))

@@ -1,9 +1,10 @@
 """A back end for dogpile.cache.
 
-    region = make_region().configure("geolru", expiration_time=600, arguments={"listen": ":7400"})
+    region = make_region().configure("geolru", expiration_time=600, arguments={"url": "geolru://eu-a/shop"})
 
-The arguments are those of geolru.Cache.from_env, and `lock_timeout`. Regions whose arguments differ only in
-`ttl` and `lock_timeout` share one node. With `"from_env": False`, the `GEOLRU_` variables are ignored.
+The arguments are `lock_timeout` and those of geolru.Cache.from_url, or without `url` those of
+geolru.Cache.from_env. Regions whose arguments differ only in `ttl` and `lock_timeout` share one node. With
+`"from_env": False`, the `GEOLRU_` variables are ignored.
 """
 import os
 import threading
@@ -32,7 +33,8 @@ def _shared_cache(options: dict[str, Any]) -> Cache:
     identity = repr(sorted(options.items()))
     with _caches_locks.setdefault(os.getpid(), threading.Lock()):
         if identity not in _caches:
-            _caches[identity] = _backend.make_cache({**options, "codec": "raw"})
+            url = options.pop("url", None) or None
+            _caches[identity] = _backend.make_cache({**options, "codec": "raw"}, url)
         return _caches[identity]
 
 

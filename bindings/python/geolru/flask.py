@@ -2,11 +2,12 @@
 
     cache = flask_caching.Cache(app, config={
         "CACHE_TYPE": "geolru.flask.GeolruCache",
-        "CACHE_OPTIONS": {"region": "eu-west", "listen": ":7400", "seeds": ["cache.us.internal:7400"]},
+        "CACHE_GEOLRU_URL": "geolru://eu-a,eu-b/shop?region=eu-west",
     })
 
-CACHE_OPTIONS are the arguments of geolru.Cache.from_env. With `"from_env": False`, the `GEOLRU_` variables
-are ignored. Other options, such as those left over from Redis, are logged and ignored.
+CACHE_OPTIONS are the arguments of geolru.Cache.from_url, or without a URL those of geolru.Cache.from_env.
+With `"from_env": False`, the `GEOLRU_` variables are ignored.
+Other options, such as those left over from Redis, are logged and ignored.
 """
 import datetime
 from collections.abc import Mapping
@@ -36,16 +37,18 @@ def _known(options: Mapping[str, Any]) -> dict[str, Any]:
 class GeolruCache(BaseCache):  # type: ignore
     """`add` and `inc` are atomic within a healthy region. `cache` is the underlying geolru.Cache."""
 
-    def __init__(self, default_timeout: int = 300, key_prefix: str = "", **options: Any) -> None:
+    def __init__(self, default_timeout: int = 300, key_prefix: str = "", geolru_url: str | None = None,
+                 **options: Any) -> None:
         super().__init__(default_timeout=default_timeout)  # type: ignore
         self._prefix = key_prefix
-        self.cache = _backend.make_cache(_known(options))
+        self.cache = _backend.make_cache(_known(options), geolru_url or None)
         self._entries = _backend.Backend(self.cache, _namespaces.tag_of("flask", key_prefix))
 
     @classmethod
     def factory(cls, app: Any, config: Mapping[str, Any], args: list[Any],
                 kwargs: Mapping[str, Any]) -> "GeolruCache":
-        options: dict[str, Any] = {"key_prefix": config.get("CACHE_KEY_PREFIX") or "", **kwargs}
+        options: dict[str, Any] = {"key_prefix": config.get("CACHE_KEY_PREFIX") or "",
+                                   "geolru_url": config.get("CACHE_GEOLRU_URL"), **kwargs}
         return cls(*args, **options)
 
     def _key(self, key: Any) -> str:
@@ -87,7 +90,7 @@ class GeolruCache(BaseCache):  # type: ignore
         return self.inc(key, -delta)
 
     def delete(self, key: str) -> bool:
-        return self._entries.run(self._entries.delete_many([self._key(key)]))
+        return self._entries.run(self._entries.delete(self._key(key)))
 
     def delete_many(self, *keys: str) -> list[str]:
         """Erases all keys. The inherited method would stop at the first one that this node lacks."""

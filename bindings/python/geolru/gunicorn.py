@@ -2,7 +2,7 @@
 
     gunicorn -c python:geolru.gunicorn app:application
 
-With GEOLRU_FOLLOW and GEOLRU_LISTEN, the master runs a lasting member, which the workers follow.
+With GEOLRU_LISTEN, and GEOLRU_FOLLOW or GEOLRU_URL, the master runs a lasting member for its workers.
 
 A configuration file of your own can begin with `from geolru.gunicorn import *`. If it defines one of these
 hooks again, it must also call the one here.
@@ -78,12 +78,13 @@ def pre_fork(server: Any, worker: Any) -> None:
 
 
 def _check_caches(worker: Any) -> None:
-    options = [cache._options for cache in _workers.all_caches()]
+    caches = _workers.all_caches()
     if member := getattr(worker, "geolru_member", None):
-        for each in options:
-            member.check_follower(each)
+        for cache in caches:
+            if not cache._url:
+                member.check_follower(cache._options)
     elif worker.cfg.max_requests and worker.age == 1 and not any(
-            each.summary()["follow"] or each.summary()["snapshot_dir"] for each in options):
+            cache._options.summary()[name] for cache in caches for name in ("follow", "snapshot_dir")):
         worker.log.warning("geolru: max_requests may replace all workers at once, which empties the cache; "
                            "set GEOLRU_FOLLOW=true and GEOLRU_LISTEN, or GEOLRU_SNAPSHOT_DIR")
 
