@@ -12,7 +12,6 @@ the same changes again. PostgreSQL keeps its log for the slot meanwhile, also du
 import collections
 import contextlib
 import dataclasses
-import functools
 import logging
 import os
 import re
@@ -83,8 +82,16 @@ def erase_changed_items(dsn: str, cache: geolru.Cache, key_of: Callable[[int], s
     connection = psycopg2.connect(dsn, connection_factory=psycopg2.extras.LogicalReplicationConnection)
     with (contextlib.closing(connection), contextlib.closing(Database(dsn)) as primary,
           connection.cursor() as stream):
-        is_items = functools.cache(lambda table: bool(primary.run(_IS_ITEMS, table, table)[0]))
-        stream.start_replication(SLOT, decode=True, status_interval=1)
+        tables: dict[str, bool] = {}
+
+        def is_items(table: str) -> bool:
+            if table not in tables:
+                tables[table] = bool(primary.run(_IS_ITEMS, table, table)[0])
+            return tables[table]
+
+        # psycopg2 would raise for a logical message with binary content, so the lines are decoded here.
+        encoding = psycopg2.extensions.encodings[connection.encoding]
+        stream.start_replication(SLOT, status_interval=1)
         committed: collections.deque[Transaction] = collections.deque()
         token = ""  # The latest erase. A region that has it also has the earlier ones.
         latest: tuple[str, int] | None = None  # That token, and the log position up to which it covers all.
@@ -93,14 +100,16 @@ def erase_changed_items(dsn: str, cache: geolru.Cache, key_of: Callable[[int], s
             # PostgreSQL sends a transaction's changes only after its commit.
             if (message := stream.read_message()) is None:
                 select.select([stream], [], [], 0.1)
-            elif message.payload.startswith("BEGIN"):
-                transaction = Transaction(message.payload.split()[1])
+            elif (line := message.payload.decode(encoding, "replace")).startswith("BEGIN"):
+                transaction = Transaction(line.split()[1])
+                # Any other table may have become a partition since the last transaction.
+                tables = {table: True for table, is_ours in tables.items() if is_ours}
                 continue
-            elif message.payload.startswith("COMMIT"):
+            elif line.startswith("COMMIT"):
                 transaction.position = message.data_start
                 committed.append(transaction)
-            elif not message.payload.startswith("message:"):
-                transaction.add(message.payload, is_items)
+            elif not line.startswith("message:"):
+                transaction.add(line, is_items)
                 continue
 
             # A commit that waits for a synchronous standby is not visible yet. An erase now would be useless,

@@ -39,6 +39,8 @@ def show(databases: Databases, link: Link) -> bool:
         "A bigint key": run("ALTER TABLE items ALTER id TYPE bigint", "UPDATE items SET version = 7"),
         "No replica identity": run("ALTER TABLE items REPLICA IDENTITY NOTHING",
                                    "DELETE FROM items WHERE id = 1"),
+        "After a binary message": run("SELECT pg_logical_emit_message(true, 'other', '\\xff80'::bytea)",
+                                      "UPDATE items SET version = 8"),
         "A stalled synchronous standby": update_behind_stalled_standby,
         "TRUNCATE ... CASCADE": run("CREATE TABLE orders (item bigint REFERENCES items)",
                                     "TRUNCATE items CASCADE"),
