@@ -243,6 +243,15 @@ def wheel(plan):
 
 
 @step("nightly")
+def kubernetes(plan):
+    """the Helm chart on a real API server, and the Dockerfile's steps in a fresh Debian"""
+    needs = plan.folder("build").build(*SERVER)
+    needs += plan.install("Kubernetes", "tests/kubernetes/run build --prepare")
+    plan.campaign("chart", "tests/kubernetes/run build", needs)
+    plan.campaign("image", "tests/kubernetes/image", count=by_last_line)
+
+
+@step("nightly")
 def tsan_e2e(plan):
     """the end-to-end tests and the examples, with ThreadSanitizer"""
     plan.folder("build-tsan").test(lambda labels: "unit" not in labels)

@@ -1,0 +1,5 @@
+apiVersion: v2
+name: geolru
+description: The members of one region of a geolru cluster
+version: 0.6.0
+appVersion: 0.6.0

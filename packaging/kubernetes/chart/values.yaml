@@ -1,0 +1,36 @@
+# docs/deployment.md explains this design.
+
+region: ""  # Required, such as eu-west.
+secret: ""  # Required, and equal in all regions. Make it with: openssl rand -base64 32
+seeds: []   # An address in each other region.
+
+password: ""       # Of Redis clients. By default it is derived from the secret.
+otherPassword: ""  # A second accepted password, during a rotation.
+# The name of a Secret of your own, with the keys secret, password and other-password. The last may be empty.
+existingSecret: ""
+
+image: registry.example/geolru-server:0.6.0  # Build it from packaging/kubernetes/Dockerfile.
+imagePullSecrets: []
+replicas: 3
+capacity: 4GiB  # Of each member. The memory limit, the volume and the grace period follow from it.
+reserve: 220MiB
+cpu: "1"  # A request without a limit, because a throttled member delays its neighbours' writes.
+storageClass: ""
+nodeSelector: {}
+tolerations: []
+
+# A load balancer that other regions use as their seed. Annotate it as internal for your cloud.
+seedService:
+  enabled: false
+  annotations: {}
+
+# Any further settings of geolru-server.
+settings:
+  cluster: shop
+  copies: 2
+  max_ttl: 14d
+  source_lag: 1s
+  database_keys: ["row:"]
+  session_keys: ["session:"]
+  kept_keys: ["session:", "lock:"]
+  sentinel_name: cache
