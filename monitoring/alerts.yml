@@ -196,3 +196,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has served no keys for 2 minutes"
           description: The server is still joining its cluster. GEOLRU.HEALTH and the log give the cause.
+
+      - alert: GeolruServersDown
+        # Dead servers export nothing, and service discovery may drop their targets too.
+        expr: count by (job) (max_over_time(geolru_server_clients[1d])) unless count by (job) (geolru_server_clients)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No server of the job {{ $labels.job }} answers"
+          description: All servers are down, or Prometheus cannot reach them. If they were removed on purpose, this ends after a day.

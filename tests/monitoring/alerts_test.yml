@@ -48,3 +48,13 @@ tests:
             exp_annotations:
               summary: a is 2m 0s behind west
               description: The node may serve values that the other region has changed or erased. Check the link between the regions.
+  - interval: 1m
+    input_series:
+      - {series: 'geolru_server_clients{job="dead", instance="a"}', values: 1 1 stale}
+      - {series: 'geolru_server_clients{job="alive", instance="b"}', values: 1 1 stale}
+      - {series: 'geolru_server_clients{job="alive", instance="c"}', values: 0x10}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="GeolruServersDown", job="dead"}', value: 1}
