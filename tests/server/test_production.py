@@ -102,7 +102,7 @@ def test_a_worker_follows_the_member_of_its_zone(cluster):
     package = cluster.world.build / "bindings/python"
     if not any(package.glob("geolru/_core*.so")):
         pytest.skip("the Python package is not built")
-    variables = dict(re.findall(r"(?m)^export (\w+)=(\S+)", PAGE), PYTHONPATH=str(package),
+    variables = dict(re.findall(r"(?m)^export (\w+)='?([^\s']+)", PAGE), PYTHONPATH=str(package),
                      GEOLRU_SEEDS=cluster.seeds, GEOLRU_SECRET_FILE=str(cluster.world.folder / "secret"))
     program = f"""
 import geolru, time
