@@ -54,7 +54,9 @@ void HealthMonitor::add_link_problems(Now now, std::vector<Problem>& problems) c
   const bool is_refused = refusal_ && now.steady - refusal_->at < timing::refusal_kept;
   const bool is_alone = !is_refused && seed_failure_ && links_.established().empty();
   const auto seeds = cluster_.dialer.unreached_seeds(now.steady - seed_patience, cluster_.membership);
-  add_refusal(now, is_alone || !seeds.empty(), problems);
+  // A refusal needs no patience, because it shows that the seed has started.
+  add_refusal(now, is_alone || !cluster_.dialer.unreached_seeds(now.steady, cluster_.membership).empty(),
+              problems);
   if (is_alone) {
     add_problem(problems, "seed_unreachable", *seed_failure_,
                 "; this node has no link, so check that a seed is running and reachable at that address");

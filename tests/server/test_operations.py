@@ -33,6 +33,15 @@ def test_the_status_begins_with_the_problems(world):
     assert "seeds is set without listen" in server.log()
 
 
+def test_a_linked_server_reports_at_once_that_a_seed_refuses_its_secret(world):
+    far = world.start("--listen", "127.0.0.1:0", "--secret", "another secret of enough bytes")
+    flags = "--secret", "a secret of enough bytes", "--seed", far.node_address()
+    near = world.start("--listen", "127.0.0.1:0", *flags[:2])
+    client = world.start("--listen", "127.0.0.1:0", "--seed", near.node_address(), *flags).connect(3)
+    eventually(lambda: client("GEOLRU.HEALTH")["warm"], "the warm-up")
+    eventually(lambda: b"- refused: " in (text := client("GEOLRU.STATUS")) and b"seed_unreachable" not in text)
+
+
 @pytest.mark.parametrize("max_ttl, times", [("14d", "max_ttl=14d&source_lag=1500ms&ttl=10m"),
                                             ("90s", "max_ttl=90s&source_lag=1500ms")])
 def test_the_logged_url_names_the_own_region_and_lets_an_operator_look_in(world, max_ttl, times):
