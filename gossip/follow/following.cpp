@@ -43,7 +43,8 @@ void Following::disconnected(Now now, LinkId link, const std::string& reason) {
         now,
         link == refused_
             ? Words{"the TLS handshake was refused; check the cluster name, and the secret or certificates"}
-            : Words{reason},
+            : Words{reason, reason == "closed by the peer" ? Words{" (is this follower's secret missing?)"}
+                                                           : Words{}},
         link == refused_);
   } else if (member_ && member_->link == link) {
     lose_member(now, reason, false);
