@@ -122,8 +122,8 @@ std::string duration_text(milliseconds time) {
   return std::to_string(time.count()) + "ms";
 }
 
-/// Prefers the seeds of this region, because they outlast the members' addresses. A seed that is not known to
-/// lead anywhere may belong to a member that has yet to start.
+/// Prefers the seeds of this region, because they outlast the members' addresses. Until they lead to two members,
+/// it adds the seeds that are not known to lead anywhere, which may belong to members that have yet to start.
 std::vector<std::string> hosts_for_workers(const Cache& cache, const Options& options) {
   std::vector<std::string> hosts;
   std::set<std::string> far_seeds;
@@ -137,6 +137,10 @@ std::vector<std::string> hosts_for_workers(const Cache& cache, const Options& op
     for (const Member& member : members)
       if (member.region == options.region && member.alive) add(member.address);
   }
+  const auto is_found = [&](const Member& member) {
+    return member.region == options.region && !member.seed.empty();
+  };
+  if (std::ranges::count_if(members, is_found) > 1) return hosts;
   for (const std::string& list : options.seeds) {
     for (const std::string& seed : parse_address_list(list)) {
       const bool has_port = seed.find(':') != std::string::npos && !seed.ends_with(']');
