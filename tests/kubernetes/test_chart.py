@@ -23,7 +23,7 @@ def plane(tmp_path_factory):
 @pytest.mark.parametrize("flags, cause", [
     ("--set region=eu", "set secret"), ("--set secret=a-secret-of-enough-bytes", "set region"),
     (f"{REQUIRED} --set capacity=4096", "like 512MiB"),
-    (f"{REQUIRED} --set settings.port=1", "settings.port")])
+    (f"{REQUIRED} --set settings.port=1", "settings.port"), (f"{REQUIRED} --set capcity=1GiB", "capcity")])
 def test_a_mistake_in_the_values_is_named(flags, cause):
     assert cause in subprocess.run(["helm", "template", CHART, *flags.split()], text=True,
                                    capture_output=True).stderr

@@ -1,3 +1,7 @@
+{{- range omit .Values "region" "secret" "seeds" "password" "otherPassword" "existingSecret" "image" "imagePullSecrets"
+  "replicas" "capacity" "reserve" "cpu" "storageClass" "nodeSelector" "tolerations" "seedService" "settings" "global" | keys }}
+{{- fail (printf "%s is no value of this chart; see values.yaml, and put the server's settings under settings" .) }}
+{{- end }}
 {{- $capacity := include "geolru.mib" .Values.capacity | int }}
 {{- $reserve := include "geolru.mib" .Values.reserve | int }}
 {{- /* The manual's sum for a member, its followers and its Redis clients. */}}
