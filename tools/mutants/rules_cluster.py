@@ -26,7 +26,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("addresses: a seed that may be a balancer's is not held by its link", "gossip/session/connector.cpp",
      "target != link.peer().address)", "false)"),
     ("addresses: where another answers the member is dialled again", "gossip/session/connector.cpp",
-     "expected->name != link.peer().name &&", "false &&"),
+     "expected->name != link.peer().name ||", "false ||"),
     ("addresses: names are looked up again", "gossip/cluster/dns_cache.cpp",
      "    it->second.pop_front();\n", "    it->second.push_back(next);\n    it->second.pop_front();\n"),
     ("addresses: few names at a time", "gossip/cluster/dns_cache.cpp",
