@@ -123,3 +123,23 @@ def test_the_server_raises_its_limit_of_open_files(world):
     script = 'ulimit -Sn 600; "$0" --port any & until grep -q "files *$(ulimit -Hn) " /proc/$!/limits; ' \
              'do sleep 0.05; done; kill $!'
     assert run(["sh", "-c", script, world.program], forks=True)[0] == 0
+
+
+def test_idle_connections_leave_descriptors_for_a_probe(world):
+    """With this hard limit, the server allows 344 clients, but a third of its descriptors are taken."""
+    script = 'ulimit -n 600; for n in $(seq 10 209); do eval "exec $n</dev/null"; done; exec "$@"'
+    world.program = world.folder / "limited"
+    world.program.write_text(f"#!/bin/bash\nset -- '{world.build}/server/geolru-server' \"$@\"\n{script}\n")
+    world.program.chmod(0o755)
+    server = world.start("--http", "any")
+    replies = [server.connect()("PING") for _ in range(300)]
+    assert replies[0] == "PONG" and replies[-1] == "ERR max number of clients reached"
+    assert "few open files are left" in server.log() and server.http("/healthz")[0] == 200
+
+
+def test_a_port_without_a_host_serves_http_on_ipv6_too(world):
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("this machine has no IPv6")
+    socket.create_connection(("::1", world.start("--http", ":any").port_for("HTTP"))).close()
