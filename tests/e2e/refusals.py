@@ -56,7 +56,7 @@ def bad_options(world):
         ("--region", ""): ["region", "name"],
         ("--listen", "nonsense"): ["nonsense", "host:port"],
         ("--listen", "127.0.0.1:99999"): ["99999"],
-        ("--seed", "nowhere"): ["nowhere", "host:port"],
+        ("--seed", "nowhere:x"): ["nowhere:x", "host:port"],
         ("--advertise", "me:1"): ["listen"],
         ("--log-level", "loud"): ["loud", "debug"],
         ("--no-such-flag",): ["no-such-flag"],

@@ -15,9 +15,11 @@ using Names = std::vector<std::string>;
 TEST_CASE("url: the hosts are the seeds, the path is the cluster, and the query has options", "[url]") {
   const std::string url =
       "geolru://eu-a,eu-b:7401,[fd00::3]/sh%6fp?region=eu+west%21&max_ttl=14d&verify_share=1%";
-  const Options options = options_from_url(GENERATE_COPY(url, " " + url + "\r\n", '"' + url + '"', url + "&",
-                                                         url + "#name", "GEOLRU" + url.substr(6)),
-                                           {.capacity_bytes = 123, .region = "given"});
+  const Names spellings{url,       " " + url + "\r\n", '"' + url + '"',
+                        url + "&", url + "#name",      "GEOLRU" + url.substr(6)};
+  const std::size_t spelling = GENERATE(range(std::size_t{0}, std::size_t{6}));
+  const Options given{.capacity_bytes = 123, .region = "given"};
+  const Options options = options_from_url(spellings.at(spelling), given);
   CHECK(options.seeds == Names{"eu-a:7400", "eu-b:7401", "[fd00::3]:7400"});
   CHECK(options.cluster == "shop");
   CHECK(options.region == "eu+west!");
