@@ -32,6 +32,8 @@ Ref member_fields(const Member& member) {
       .add("since", member.since)
       .add("state", static_cast<int>(member.state))
       .add("stands_aside", member.stands_aside)
+      .add("capacity_bytes", member.capacity_bytes)
+      .add("seed", to_text(member.seed))
       .take();
 }
 
