@@ -33,7 +33,7 @@ Ref member_fields(const Member& member) {
       .add("state", static_cast<int>(member.state))
       .add("stands_aside", member.stands_aside)
       .add("capacity_bytes", member.capacity_bytes)
-      .add("seed", to_text(member.seed))
+      .add("seed", member.seed)
       .take();
 }
 
