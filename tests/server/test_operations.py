@@ -39,7 +39,7 @@ def test_a_linked_server_reports_at_once_that_a_seed_refuses_its_secret(world):
     near = world.start("--listen", "127.0.0.1:0", *flags[:2])
     client = world.start("--listen", "127.0.0.1:0", "--seed", near.node_address(), *flags).connect(3)
     eventually(lambda: client("GEOLRU.HEALTH")["warm"], "the warm-up")
-    eventually(lambda: b"- refused: " in (text := client("GEOLRU.STATUS")) and b"seed_unreachable" not in text)
+    eventually(lambda: b"- refused: " in (text := client("GEOLRU.STATUS")) and b"seed_unreach" not in text)
 
 
 @pytest.mark.parametrize("max_ttl, times", [("14d", "max_ttl=14d&source_lag=1500ms&ttl=10m"),
