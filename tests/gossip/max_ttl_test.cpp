@@ -30,8 +30,9 @@ TEST_CASE("max_ttl: nodes link only if each knows the value of the other", "[max
   Wires::Node& second = wires.add(setup, follows ? Wires::Listens::no : Wires::Listens::yes);
   wires.run(2s);
   CHECK((follows ? first.engine->followers() == 1 : streams(first, second)) == links);
-  const auto is_refusal = [](const Log& log) {
-    return log.severity == Severity::error && log.text.find("in two deploys") != std::string::npos;
+  const auto is_refusal = [&](const Log& log) {
+    const char* const remedy = follows ? "set max_ttl to 20000 ms" : "in two deploys";
+    return log.severity == Severity::error && log.text.find(remedy) != std::string::npos;
   };
   for (const Wires::Node* node : {&first, &second})
     CHECK(std::ranges::any_of(node->logs, is_refusal) != links);
