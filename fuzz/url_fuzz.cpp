@@ -1,5 +1,6 @@
 // fuzz/url_fuzz.cpp – the parser of a worker's URL throws only std::invalid_argument, gives only seeds that are
 // addresses, and neither takes nor repeats a secret.
+#include <array>
 #include <cstdint>
 #include <stdexcept>
 #include <string>
@@ -14,8 +15,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string secret = "Zq7-hidden";
   if (input.find(secret) != std::string::npos) return 0;
   const std::string with_password = "geolru://user:" + secret + "@" + input;
-  for (const std::string& url :
-       {input, input + "&secret=" + secret, input + "?secrets=" + secret, with_password}) {
+  const std::array urls{input, input + "&secret=" + secret, input + "?secrets=" + secret, with_password};
+  for (const std::string& url : urls) {
     try {
       const geolru::Options options = geolru::options_from_url(url);
       CHECK(options.secrets.empty() && url != with_password);
