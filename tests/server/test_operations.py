@@ -1,8 +1,10 @@
 """What an operator sees and does: the status, the warnings, the passwords, and the reports to systemd."""
+import contextlib
 import re
 import signal
 import socket
 import subprocess
+import sys
 
 import pytest
 
@@ -125,16 +127,35 @@ def test_the_server_raises_its_limit_of_open_files(world):
     assert run(["sh", "-c", script, world.program], forks=True)[0] == 0
 
 
-def test_idle_connections_leave_descriptors_for_a_probe(world):
-    """With this hard limit, the server allows 344 clients, but a third of its descriptors are taken."""
-    script = 'ulimit -n 600; for n in $(seq 10 209); do eval "exec $n</dev/null"; done; exec "$@"'
+def start_with_free_descriptors(world, free, *flags):
+    """Starts a server whose hard limit is 600 open files, of which all but `free` are taken."""
     world.program = world.folder / "limited"
-    world.program.write_text(f"#!/bin/bash\nset -- '{world.build}/server/geolru-server' \"$@\"\n{script}\n")
+    world.program.write_text(f"""#!{sys.executable}
+import os, resource, sys
+resource.setrlimit(resource.RLIMIT_NOFILE, (600, 600))
+for number in range(10, {600 - free}):
+    os.dup2(2, number)
+os.execv("{world.build}/server/geolru-server", sys.argv)
+""")
     world.program.chmod(0o755)
-    server = world.start("--http", "any")
+    return world.start("--http", "any", *flags)
+
+
+def test_clients_leave_descriptors_for_a_probe(world):
+    server = start_with_free_descriptors(world, 390)
     replies = [server.connect()("PING") for _ in range(300)]
     assert replies[0] == "PONG" and replies[-1] == "ERR max number of clients reached"
     assert "few open files are left" in server.log() and server.http("/healthz")[0] == 200
+
+
+def test_links_leave_descriptors_for_a_probe(world):
+    with reserved_port() as port, contextlib.ExitStack() as links:
+        server = start_with_free_descriptors(world, 70, "--listen", f"127.0.0.1:{port}",
+                                             "--connect-timeout=1h")
+        for host in range(1, 100):
+            links.enter_context(socket.create_connection(("127.0.0.1", port), None, (f"127.0.0.{host}", 0)))
+        eventually(lambda: "cannot accept connections" in server.log(), "the pause")
+        assert server.http("/healthz")[0] == 200
 
 
 def test_a_port_without_a_host_serves_http_on_ipv6_too(world):
