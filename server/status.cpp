@@ -22,7 +22,8 @@ using Row = std::vector<std::string>;
 
 constexpr std::size_t screen_columns = 100;
 
-/// Quotes a name that could be taken for several cells, or could control a terminal.
+/// Returns a name as a table cell. A name with spaces or bytes beyond printable ASCII is quoted and escaped, so
+/// that it cannot shift the columns or send commands to a terminal.
 std::string as_cell(std::string_view name) {
   if (name.empty()) return "-";
   return std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; }) ? std::string{name}

@@ -11,7 +11,8 @@ namespace geolru::server {
 
 [[nodiscard]] std::string_view state_name(MemberState state);
 
-/// Returns a verdict, the problems, the members, and this node's fill and lists. It has no key and no secret.
+/// Returns the text of /status: a verdict, the problems, a table of the members, this node's memory use, and the
+/// matches of each listed prefix. The text contains no key and no secret.
 [[nodiscard]] std::string status_text(const Cache& cache, const Options& options);
 
 /// Returns the URL with which a worker of this region follows its members, or nullopt if this node takes none.

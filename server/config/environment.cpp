@@ -85,7 +85,8 @@ void assign_from_environment(Settings& settings) {
   for (const OtherName& alias : aliases) names.push_back(alias.name);
   for (const OtherName& each : redis_names) names.push_back(each.name);
   for (const std::string& warning : misspelt_variables(names)) log(LogLevel::warning, warning);
-  settings.cache.log = [](LogLevel, std::string_view) {};  // It would get the same warnings, by fewer names.
+  // options_from_env would repeat these warnings, and would take the server's own names for mistakes.
+  settings.cache.log = [](LogLevel, std::string_view) {};
   unsetenv("GEOLRU_URL");  // That is for the workers, which may share this environment.
   settings.cache = options_from_env(std::move(settings.cache));
 }

@@ -177,7 +177,7 @@ std::size_t raise_open_files_limit() {
   return setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
 }
 
-/// A new descriptor gets the lowest free number.
+/// The kernel gives a new descriptor the lowest free number, so one duplicate shows that all lower ones are taken.
 bool free_descriptors_are_below(std::size_t count) {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < 4 * count) return false;

@@ -61,7 +61,8 @@ double thread_ns() {
   return 1e9 * static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_nsec);
 }
 
-/// A miss is followed by a set. `writes` is the number of plain sets among two calls.
+/// Runs one turn for each input line. Of every two calls, `writes` are sets, and the others are reads. A read that
+/// misses is followed by a set of its key.
 void serve_turns(std::size_t key_count, bool is_zipf, std::size_t writes, std::uint64_t seed) {
   const Strings keys = make_keys(key_count, seed);
   const Values values{value_bytes};
