@@ -37,6 +37,8 @@ class Engine {
   virtual void bound_to(LinkId, const Address& /*local*/) {}
   /// Reports the TCP congestion control of a connection, which members() shows.
   virtual void sends_by(LinkId, const std::string& /*congestion*/) {}
+  /// Reports whether the process is short of file descriptors. While it is, a member admits no new follower.
+  virtual void lacks_descriptors(bool) {}
   /// Registers an inbound connection and returns its id. At the connection limit, disconnects it at once. If
   /// too many handshakes are pending, closes the oldest one from the host with the most pending handshakes.
   [[nodiscard]] virtual LinkId accepted(Now, const Address&) { return {}; }

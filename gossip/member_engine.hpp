@@ -23,6 +23,7 @@ class MemberEngine final : public Engine, Component {
   void connected(Now now, LinkId link) override;
   void bound_to(LinkId link, const Address& local) override;
   void sends_by(LinkId link, const std::string& congestion) override;
+  void lacks_descriptors(bool lacks) override { followers_.set_lacks_descriptors(lacks); }
   LinkId accepted(Now now, const Address& remote) override { return sessions_.on_accepted(now, remote); }
   void disconnected(Now now, LinkId link, const std::string& reason) override;
   void refused_credentials(LinkId link) override;

@@ -39,6 +39,12 @@ void FollowerLinks::adopt(Now now, Link& link) {
   sessions_.give_away(now, link);
   timers_.schedule_by(Timer::followers, now.steady + timing::round_interval);
   if (followers_.size() > limits::links_max) return close(now, follower, "it has too many followers");
+  if (lacks_descriptors_) {
+    outbox_.log(now, Severity::warning, Topic::turned_away, std::string_view{},
+                "turn away a connection from ", follower.name,
+                ": few open files are left for followers; raise `ulimit -n`");
+    return close(now, follower, "it has too few file descriptors left for another follower");
+  }
   list_members(now);
   transmit(now, follower, members_);
 }

@@ -54,6 +54,8 @@ class FollowerLinks : Component {
 
   /// Moves a link from the engine's peer links to this class. Called when a peer's hello names it a follower.
   void adopt(Now now, Link& link);
+  /// While this is set, adopt() turns followers away, which leaves the last descriptors to members' links.
+  void set_lacks_descriptors(bool lacks) { lacks_descriptors_ = lacks; }
   /// Returns the follower on a link, or null if there is none or its link is closed. The pointer stays valid
   /// until take_closed() removes the follower.
   [[nodiscard]] Follower* find(LinkId link);
@@ -110,6 +112,7 @@ class FollowerLinks : Component {
   std::uint64_t turnover_ = 0;
   Origin origin_ = store_.self();
   bool is_barrier_due_ = false;
+  bool lacks_descriptors_ = false;
 };
 
 }  // namespace geolru::gossip

@@ -10,6 +10,7 @@
 #include <array>
 #include <bitset>
 #include <cerrno>
+#include <cstdint>
 #include <cstdlib>
 #include <memory>
 #include <string_view>
@@ -80,15 +81,15 @@ void OpenFiles::require_free(std::size_t count) {
                           "geolru: a cache with peers cannot open its file descriptors; raise `ulimit -n`"};
 }
 
-/// A new descriptor gets the lowest free number.
-bool OpenFiles::are_scarce(int any) {
-  constexpr rlim_t reserved = 32, limit_min = 16 * reserved;
+/// The kernel gives a new descriptor the lowest free number, so one duplicate shows that all lower ones are taken.
+std::size_t OpenFiles::free_at_most(int any) {
+  constexpr rlim_t limit_min = 512;
   rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < limit_min) return false;
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < limit_min) return SIZE_MAX;
   const Change change;
   const int lowest = ::fcntl(any, F_DUPFD_CLOEXEC, 0);
   if (lowest >= 0) ::close(lowest);
-  return lowest < 0 || static_cast<rlim_t>(lowest) >= limit.rlim_cur - reserved;
+  return lowest < 0 ? 0 : limit.rlim_cur - static_cast<rlim_t>(lowest);
 }
 
 /// Avoids std::filesystem, whose directory iterator terminates the process if an allocation fails.

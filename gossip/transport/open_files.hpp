@@ -34,8 +34,9 @@ class OpenFiles {
   /// Throws std::system_error unless the process can open `count` more descriptors at this moment.
   static void require_free(std::size_t count);
 
-  /// Returns true if only the last few descriptors below the process's limit are free. `any` must be open.
-  [[nodiscard]] static bool are_scarce(int any);
+  /// Returns an upper bound for the number of descriptors that the process can still open. `any` must be an
+  /// open descriptor. A limit of under 512 leaves no room for reserves, and counts as no limit.
+  [[nodiscard]] static std::size_t free_at_most(int any);
 
   /// Calls `visit(descriptor)` for each io_uring instance of the process. Throws only if `visit` does.
   static void for_each_io_uring(const std::function<void(int)>& visit);

@@ -325,13 +325,16 @@ void Driver::drop_all(const std::string& reason) {
 
 // -- Connection events -------------------------------------------------------------------------------------
 
-void Driver::accept(FileDescriptor socket, const Address& remote) {
+void Driver::accept(FileDescriptor socket, const Address& remote, bool is_scarce) {
   guarded([&] {
     auto connection = Connection::adopt(loop_.get(), *this, make_tls_link(TlsRole::accepts, remote),
                                         std::move(socket), remote);
     if (!connection) return;
     LinkId link{};
-    input([&](Engine& engine, Now now) { link = engine.accepted(now, remote); });
+    input([&](Engine& engine, Now now) {
+      engine.lacks_descriptors(is_scarce);
+      link = engine.accepted(now, remote);
+    });
     connection->start(link);
     connection->tune_congestion();
     input([&](Engine& engine, Now) { describe_socket(engine, *connection); });

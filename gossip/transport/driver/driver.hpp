@@ -124,7 +124,7 @@ class Driver final : private ConnectionOwner {
   void note_closed_by_peer(const Connection& connection);
   void check_listening(const std::string& listen, const FileDescriptor& socket) const;
 
-  void accept(FileDescriptor socket, const Address& remote);
+  void accept(FileDescriptor socket, const Address& remote, bool is_scarce);
   void connected(Connection& connection) override;
   void handshake_due(Connection& connection) override;
   void received(Connection& connection, std::span<const std::byte> bytes) override;

@@ -8,6 +8,15 @@
 
 namespace geolru::gossip::transport {
 
+namespace {
+
+/// No inbound connection gets the process's last descriptors, which serve dials, the snapshot and probes.
+constexpr std::size_t descriptors_for_own_use = 8;
+/// A connection shows only in its hello whether it is a member's, so the engine enforces this larger reserve.
+constexpr std::size_t descriptors_closed_to_followers = 64;
+
+}  // namespace
+
 Listener::Listener(uv_loop_t* loop, FileDescriptor socket, Events events)
     : socket_{std::move(socket)},
       events_{std::move(events)},
@@ -33,13 +42,14 @@ void Listener::start() {
 void Listener::readable() {
   int failures = 0;
   for (int i = 0; i < accepts_per_turn_max; ++i) {
-    // Followers must leave descriptors for this node's own dials, its snapshot and its program's probes.
-    if (OpenFiles::are_scarce(socket_.get())) return pause(EMFILE);
+    const std::size_t free = OpenFiles::free_at_most(socket_.get());
+    if (free <= descriptors_for_own_use) return pause(EMFILE);
     auto accepted = accept_one(socket_);
     switch (accepted.error) {
       case 0:
         starved_ = false;
-        events_.accepted(std::move(accepted.socket), accepted.remote);
+        events_.accepted(std::move(accepted.socket), accepted.remote,
+                         free <= descriptors_closed_to_followers);
         break;
       case EAGAIN:
         return;

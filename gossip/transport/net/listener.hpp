@@ -14,7 +14,8 @@ namespace geolru::gossip::transport {
 class Listener {
  public:
   struct Events {
-    std::function<void(FileDescriptor socket, const Address& remote)> accepted;
+    /// `is_scarce` is true if the socket took one of the descriptors that are reserved for members' links.
+    std::function<void(FileDescriptor socket, const Address& remote, bool is_scarce)> accepted;
     /// Called when accepting pauses after an error. It is not called again until an accept has succeeded.
     std::function<void(const std::string& problem)> paused;
   };
