@@ -78,8 +78,8 @@ void run_server(Settings settings, std::optional<TlsContext> tls) {
   probes.note_stopping("handing keys to the neighbours");
   if (!node.cache.drain(node.settings.drain_timeout))
     log(LogLevel::warning, "not all keys were handed to the neighbours within drain_timeout");
-  probes.note_stopping(node.settings.cache.snapshot_dir.empty() ? "leaving the cluster"
-                                                                : "saving the snapshot");
+  probes.note_closing(node.settings.cache.snapshot_dir.empty() ? "leaving the cluster"
+                                                               : "saving the snapshot");
   node.cache.close();
   log(LogLevel::info, "stopped");
 }

@@ -24,21 +24,26 @@ void report_progress(const std::stop_token& stop, const Probes& probes, const st
   std::unique_lock lock{mutex};
   std::condition_variable_any never;
   std::string delivered;
+  std::size_t delivered_advances = 0;
   for (bool is_ready = false; !stop.stop_requested();) {
-    const auto [phase, text] = probes.progress();
+    const auto [phase, text, advances] = probes.progress();
     std::string message =
         "STATUS=" +
         (text.size() <= status_bytes_max ? text : text.substr(0, text.rfind(' ', status_bytes_max)));
-    const bool extends =
+    const bool waits =
         phase == Probes::Progress::stopping || (phase == Probes::Progress::starting && !is_ready);
-    if (extends) message += "\nEXTEND_TIMEOUT_USEC=30000000";
+    const bool is_closing = phase == Probes::Progress::closing;
+    if (waits) message += "\nEXTEND_TIMEOUT_USEC=30000000";
+    // This extension is repeated only after progress, so that systemd ends a server whose disk is dead.
+    if (is_closing) message += "\nEXTEND_TIMEOUT_USEC=90000000";
     if (phase == Probes::Progress::warm && !is_ready) message += "\nREADY=1";
-    if (phase == Probes::Progress::stopping) message += "\nSTOPPING=1";
-    if ((extends || message != delivered) &&
+    if (phase == Probes::Progress::stopping || is_closing) message += "\nSTOPPING=1";
+    if ((waits || message != delivered || advances != delivered_advances) &&
         sendto(link.get(), message.data(), message.size(), MSG_NOSIGNAL,
                reinterpret_cast<const sockaddr*>(&address),
                static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size())) >= 0) {
       delivered = message;
+      delivered_advances = advances;
       is_ready = is_ready || phase == Probes::Progress::warm;
     }
     never.wait_for(lock, stop, is_ready ? report_interval : starting_report_interval, [] { return false; });

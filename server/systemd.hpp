@@ -8,7 +8,7 @@
 namespace geolru::server {
 
 /// Starts a thread that reports the progress of `probes` until the result is destroyed. It sends READY=1 once the
-/// member is warm, and extends the unit's timeout before that and while the server stops. Does nothing unless
+/// member is warm, and extends the unit's timeout before that and while the stop advances. Does nothing unless
 /// NOTIFY_SOCKET is set.
 [[nodiscard]] std::jthread report_to_systemd(const Probes& probes);
 

@@ -80,6 +80,7 @@ void on_http_connection(void* sockets, MHD_Connection* connection, void**,
 }  // namespace
 
 void Probes::note_log_line(std::string_view text) {
+  if (text.starts_with("saving the snapshot: ")) ++save_advances_;
   if (!text.starts_with("loading the snapshot: ")) return;
   const std::lock_guard lock{mutex_};
   load_progress_ = std::string{text} + "\n";
@@ -90,7 +91,7 @@ Probes::Answer Probes::answer(std::string_view method, std::string_view path) co
   if (method != "GET" && method != "HEAD")
     return {MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are allowed\n"};
   if (path == "/metrics") return {MHD_HTTP_OK, metrics(node), prometheus_content_type};
-  if (path == "/readyz") return readiness(node);
+  if (path == "/readyz") return readiness(node).answer;
   if (path != "/healthz" && path != "/status")
     return {MHD_HTTP_NOT_FOUND, "the paths are /metrics, /healthz, /readyz and /status\n"};
   if (is_stuck()) return {MHD_HTTP_SERVICE_UNAVAILABLE, "the event loop is stuck\n"};
@@ -107,28 +108,30 @@ bool Probes::is_stuck() const {
 }
 
 Probes::Progress Probes::progress() const {
-  if (const char* const step = stop_step_) return {Progress::stopping, std::string{"stopping: "} + step};
+  const Progress::Phase stop_phase = is_closing_ ? Progress::closing : Progress::stopping;
+  if (const char* const step = stop_step_)
+    return {stop_phase, std::string{"stopping: "} + step, save_advances_};
   if (is_stuck()) return {Progress::stuck, "the event loop is stuck"};
-  std::string text = readiness(node_).body;
-  const bool is_warm = text.starts_with("ready") || text.starts_with("standing aside");
+  auto [answer, is_warm] = readiness(node_);
+  std::string& text = answer.body;
   text.pop_back();
   for (std::size_t at = 0; (at = text.find('\n', at)) != std::string::npos;) text.replace(at, 1, "; ");
   return {is_warm ? Progress::warm : Progress::starting, text};
 }
 
-Probes::Answer Probes::readiness(const Node* node) const {
-  if (stop_step_ != nullptr) return {MHD_HTTP_SERVICE_UNAVAILABLE, "stopping\n"};
+Probes::Readiness Probes::readiness(const Node* node) const {
+  if (stop_step_ != nullptr) return {{MHD_HTTP_SERVICE_UNAVAILABLE, "stopping\n"}};
   if (node == nullptr) {
     const std::lock_guard lock{mutex_};
-    return {MHD_HTTP_SERVICE_UNAVAILABLE, "starting\n" + load_progress_};
+    return {{MHD_HTTP_SERVICE_UNAVAILABLE, "starting\n" + load_progress_}};
   }
   const Health health = node->cache.health();
   // The event loop notices the end of the joining a moment later, and answers LOADING until then.
   const bool serves = health.warm && (health.joining || !node->is_loading());
   Answer answer = serves ? Answer{MHD_HTTP_OK, "ready\n"} : Answer{MHD_HTTP_SERVICE_UNAVAILABLE, "joining\n"};
   if (health.ready && !health.warm && has_problem(health, "refused")) answer.body = "refused\n";
-  if (health.warm && has_problem(health, "stands_aside"))
-    answer = {MHD_HTTP_SERVICE_UNAVAILABLE, "standing aside\n"};
+  const bool stands_aside = health.warm && has_problem(health, "stands_aside");
+  if (stands_aside) answer = {MHD_HTTP_SERVICE_UNAVAILABLE, "standing aside\n"};
   for (const Problem& problem : health.problems) answer.body += problem.code + ": " + problem.text + "\n";
   if (!health.ready) {
     answer.body +=
@@ -136,7 +139,7 @@ Probes::Answer Probes::readiness(const Node* node) const {
   } else if (answer.body.starts_with("joining")) {
     answer.body += "the copy is complete; taking this member's share of the keys from its neighbours\n";
   }
-  return answer;
+  return {answer, serves || stands_aside};
 }
 
 std::string Probes::metrics(const Node* node) {

@@ -30,16 +30,23 @@ class Probes {
     note_loop_is_alive();
     node_ = &node;
   }
-  /// Called with each log line of the cache. Keeps the last one about the load, for /readyz.
+  /// Called with each log line of the cache. Notes the progress of the snapshot's load and save.
   void note_log_line(std::string_view text);
   /// The event loop calls this regularly. Without these calls, /healthz fails.
   void note_loop_is_alive() { loop_seen_at_ = Steady::now(); }
   /// From now on /readyz fails, while /healthz succeeds until the process ends. `step` must be a literal.
   void note_stopping(const char* step) { stop_step_ = step; }
+  /// Called instead of note_stopping() for the last step, which closes the cache.
+  void note_closing(const char* step) {
+    note_stopping(step);
+    is_closing_ = true;
+  }
 
   struct Progress {
-    enum Phase : std::uint8_t { starting, warm, stuck, stopping } phase = starting;
-    std::string text;  ///< One line, which gives the reason for the phase.
+    /// The steps of `stopping` have timeouts. `closing` has none, and lasts for as long as the disk takes.
+    enum Phase : std::uint8_t { starting, warm, stuck, stopping, closing } phase = starting;
+    std::string text;          ///< One line, which gives the reason for the phase.
+    std::size_t advances = 0;  ///< While `closing`, the number of times that the save has reported progress.
   };
   [[nodiscard]] Progress progress() const;
 
@@ -50,13 +57,19 @@ class Probes {
 
   [[nodiscard]] static std::string metrics(const Node* node);
   [[nodiscard]] bool is_stuck() const;
-  [[nodiscard]] Answer readiness(const Node* node) const;
+  struct Readiness {
+    Answer answer;
+    bool is_warm = false;  ///< Also true for a member that stands aside, although its answer is a failure.
+  };
+  [[nodiscard]] Readiness readiness(const Node* node) const;
 
   std::atomic<const Node*> node_ = nullptr;
   mutable std::mutex mutex_;
   std::string load_progress_;  // Guarded by `mutex_`.
   std::atomic<Steady::time_point> loop_seen_at_ = Steady::now();
   std::atomic<const char*> stop_step_ = nullptr;
+  std::atomic<bool> is_closing_ = false;
+  std::atomic<std::size_t> save_advances_ = 0;
 };
 
 class HttpServer {
