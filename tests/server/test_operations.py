@@ -116,6 +116,29 @@ def test_systemd_hears_why_a_start_waits_and_when_it_has_ended(world):
         assert server.process.wait(PATIENCE) == 0
 
 
+def test_a_save_without_progress_stops_extending_the_timeout(world):
+    (world.folder / "disk.c").write_text("""#include <stdlib.h>
+#include <unistd.h>
+int fsync(int file) { while (access(getenv("DEAD_DISK"), F_OK) == 0) usleep(1000); return 0; }""")
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", "disk.so", "disk.c"], cwd=world.folder, check=True)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(f"\0{world.folder}")
+        manager.settimeout(PATIENCE)
+        server = world.start("--snapshot-dir", world.folder / "snapshots", environment={
+            "NOTIFY_SOCKET": f"@{world.folder}", "LD_PRELOAD": str(world.folder / "disk.so"),
+            "DEAD_DISK": str(world.folder / "dead"), "ASAN_OPTIONS": "verify_asan_link_order=0"})
+        (world.folder / "dead").touch()
+        server.process.terminate()
+        while b"saving the snapshot" not in (message := manager.recv(4096)):
+            pass
+        assert b"EXTEND_TIMEOUT_USEC=" in message
+        manager.settimeout(2.5)
+        with pytest.raises(TimeoutError):
+            manager.recv(4096)
+        (world.folder / "dead").unlink()
+        assert server.process.wait(PATIENCE) == 0
+
+
 def test_a_sentinel_takes_the_pattern_for_all_channels(world):
     assert world.start("--sentinel-name", "cache").connect()("PSUBSCRIBE", "*") == [b"psubscribe", b"*", 1]
     assert isinstance(world.start("--sentinel-name", "cache").connect()("SUBSCRIBE", "*"), Error)
@@ -156,6 +179,19 @@ def test_links_leave_descriptors_for_a_probe(world):
             links.enter_context(socket.create_connection(("127.0.0.1", port), None, (f"127.0.0.{host}", 0)))
         eventually(lambda: "cannot accept connections" in server.log(), "the pause")
         assert server.http("/healthz")[0] == 200
+
+
+def test_followers_leave_descriptors_for_a_member(world):
+    if not (node := world.build / "demo/geolru-node").exists():
+        pytest.skip("the demo is not built")
+    program = world.program
+    server = start_with_free_descriptors(world, 48, "--listen", "127.0.0.1:0")
+    with Process([node, url_of(server)], None, world.folder / "log", stdin=subprocess.PIPE,
+                 stdout=subprocess.PIPE) as follower:
+        eventually(lambda: "too few file descriptors" in follower.log(), "the follower's refusal")
+        assert "few open files are left for followers" in server.log()
+        world.program = program
+        world.start("--listen", "127.0.0.1:0", "--seed", url_of(server).split("/")[2]).wait_for_links(1)
 
 
 def test_a_port_without_a_host_serves_http_on_ipv6_too(world):
