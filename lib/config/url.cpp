@@ -57,7 +57,7 @@ std::vector<std::string> seeds_of(std::string_view hosts) {
   return seeds;
 }
 
-/// Applies the query. `named` has the options that the URL has set so far.
+/// Sets the option of each item in a URL's query, and adds its name to `named`. Throws if the name is already there.
 void apply_query(std::string_view query, Options& options, std::set<std::string>& named) {
   while (!query.empty()) {
     std::string_view item = take_until(query, '&');
