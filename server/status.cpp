@@ -167,6 +167,16 @@ std::string status_text(const Cache& cache, const Options& options) {
   const std::vector<Member> members = present_members(cache);
   std::string remarks;
   for (const Problem& problem : health.problems) remarks += bullet(problem.code + ": " + problem.text);
+  // health() reports a silent member only after 10 s, but a verdict must not call it alive until then.
+  std::size_t suspects = 0;
+  for (const Member& member : members) {
+    if (member.state != MemberState::suspect) continue;
+    ++suspects;
+    remarks +=
+        bullet("member_suspect: " + as_cell(member.name) + " of " + as_cell(member.region) +
+               " has been silent for 3 s or more; check whether it is frozen, has crashed or is cut off");
+  }
+  const std::size_t problems = health.problems.size() + suspects;
   std::vector<Row> lists{{"LIST", "PREFIX", "MATCHES"}};
   std::set<std::string> unmatched;
   for (const auto& [list, prefix, matches] : cache.usage().prefixes) {
@@ -177,15 +187,18 @@ std::string status_text(const Cache& cache, const Options& options) {
                         "use, compare it with their whole names, including any prefix that a client adds");
   }
   std::set<std::string_view> regions;
-  for (const Member& member : members)
-    if (member.alive) regions.insert(member.region);
+  std::size_t alive = 0;
+  for (const Member& member : members) {
+    if (member.state != MemberState::alive) continue;
+    ++alive;
+    regions.insert(member.region);
+  }
 
-  std::string text = !health.problems.empty()
-                         ? "DEGRADED: " + counted(health.problems.size(), "problem") + ", "
+  std::string text = problems != 0 ? "DEGRADED: " + counted(problems, "problem") + ", "
                      : health.warm ? "OK: "
                                    : "JOINING: " + std::to_string(stats.copy_percent) + " % copied, ";
-  text += counted(stats.members, "member") + " alive in " + counted(regions.size(), "region") +
-          " of cluster " + as_cell(options.cluster);
+  text += counted(alive, "member") + " alive in " + counted(regions.size(), "region") + " of cluster " +
+          as_cell(options.cluster);
   if (!unmatched.empty()) text += "; unmatched prefixes: " + std::to_string(unmatched.size());
   text += '\n' + remarks + members_text(members, options);
   text += "\nThis node holds " + size_text(stats.bytes) + " of " + size_text(stats.capacity_bytes) + " (" +

@@ -35,6 +35,13 @@ def test_the_status_begins_with_the_problems(world):
     assert "seeds is set without listen" in server.log()
 
 
+def test_the_verdict_does_not_call_a_frozen_member_alive(world):
+    first, second = world.start_pair("--http", "any")
+    with second.frozen():
+        text = eventually(lambda: re.match(r"(?s).* (suspect|unreachable)\n", first.http("/status")[1]))[0]
+    assert re.match(r"DEGRADED: \d problems?, 1 member alive in 1 region ", text)
+
+
 def test_a_linked_server_reports_at_once_that_a_seed_refuses_its_secret(world):
     far = world.start("--listen", "127.0.0.1:0", "--secret", "another secret of enough bytes")
     flags = "--secret", "a secret of enough bytes", "--seed", far.node_address()
