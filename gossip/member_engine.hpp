@@ -6,8 +6,8 @@
 #include "gossip/engine_state.hpp"
 #include "gossip/fetch/key_lister.hpp"
 #include "gossip/follow/serving.hpp"
-#include "gossip/replication/reserve_watch.hpp"
-#include "gossip/replication/row_sweep.hpp"
+#include "gossip/replication/repair/reserve_watch.hpp"
+#include "gossip/replication/repair/row_sweep.hpp"
 #include "gossip/session/incarnation.hpp"
 
 namespace geolru::gossip {

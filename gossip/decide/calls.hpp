@@ -15,7 +15,7 @@
 
 #include "gossip/decide/decider.hpp"
 #include "gossip/fetch/fetcher.hpp"
-#include "gossip/replication/sender.hpp"
+#include "gossip/replication/streams/sender.hpp"
 
 namespace geolru::gossip {
 

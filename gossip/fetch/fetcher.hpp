@@ -19,7 +19,7 @@
 #include "gossip/fetch/probes.hpp"
 #include "gossip/fetch/sources.hpp"
 #include "gossip/replication/replica.hpp"
-#include "gossip/replication/transfers.hpp"
+#include "gossip/replication/streams/transfers.hpp"
 
 namespace geolru::gossip {
 

@@ -17,8 +17,8 @@
 
 #include "gossip/cluster/cluster_state.hpp"
 #include "gossip/replication/replica.hpp"
-#include "gossip/replication/sender.hpp"
-#include "gossip/replication/transfers.hpp"
+#include "gossip/replication/streams/sender.hpp"
+#include "gossip/replication/streams/transfers.hpp"
 
 namespace geolru::gossip {
 

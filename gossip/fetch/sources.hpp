@@ -10,7 +10,7 @@
 #include "gossip/cluster/cluster_state.hpp"
 #include "gossip/fetch/reach_policy.hpp"
 #include "gossip/replication/replica.hpp"
-#include "gossip/replication/sender.hpp"
+#include "gossip/replication/streams/sender.hpp"
 
 namespace geolru::gossip {
 

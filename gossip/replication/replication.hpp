@@ -2,14 +2,14 @@
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include "gossip/replication/auditor.hpp"
-#include "gossip/replication/backlog.hpp"
-#include "gossip/replication/handover_receiver.hpp"
-#include "gossip/replication/handover_sender.hpp"
-#include "gossip/replication/invitations.hpp"
-#include "gossip/replication/receiver.hpp"
-#include "gossip/replication/spare_keeper.hpp"
-#include "gossip/replication/spare_sender.hpp"
+#include "gossip/replication/handover/handover_receiver.hpp"
+#include "gossip/replication/handover/handover_sender.hpp"
+#include "gossip/replication/handover/spare_keeper.hpp"
+#include "gossip/replication/handover/spare_sender.hpp"
+#include "gossip/replication/repair/auditor.hpp"
+#include "gossip/replication/repair/invitations.hpp"
+#include "gossip/replication/streams/backlog.hpp"
+#include "gossip/replication/streams/receiver.hpp"
 
 namespace geolru::gossip {
 

@@ -1,6 +1,6 @@
 // One side has forgotten writes that the other may lack. Sender and receiver each guard against that, so with two real
 // nodes one would hide a fault of the other.
-#include "gossip/replication/resume_token.hpp"
+#include "gossip/replication/streams/resume_token.hpp"
 #include "tests/gossip/dialogue.hpp"
 #include "tests/support/catch.hpp"
 

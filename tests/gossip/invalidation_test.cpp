@@ -1,6 +1,6 @@
 // tests/gossip/invalidation_test.cpp – a write takes effect in bounded time: at a node that catches up, behind a frozen
 // ingress, and when its writer exits at once.
-#include "gossip/replication/catch_up_window.hpp"
+#include "gossip/replication/streams/catch_up_window.hpp"
 #include "tests/gossip/regions.hpp"
 #include "tests/support/catch.hpp"
 

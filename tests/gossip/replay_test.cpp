@@ -1,5 +1,5 @@
 // Replays and the two lanes of a late stream, as a relay in another region sees them.
-#include "gossip/replication/catch_up_window.hpp"
+#include "gossip/replication/streams/catch_up_window.hpp"
 #include "tests/gossip/regions.hpp"
 #include "tests/support/catch.hpp"
 

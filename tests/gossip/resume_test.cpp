@@ -1,4 +1,4 @@
-#include "gossip/replication/resume_token.hpp"
+#include "gossip/replication/streams/resume_token.hpp"
 #include "tests/gossip/dialogue.hpp"
 #include "tests/support/catch.hpp"
 

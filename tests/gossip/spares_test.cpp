@@ -1,5 +1,5 @@
 // tests/gossip/spares_test.cpp – a write counts as safe only once a neighbour holds its value.
-#include "gossip/replication/spare_sender.hpp"
+#include "gossip/replication/handover/spare_sender.hpp"
 #include "tests/gossip/helpers.hpp"
 #include "tests/support/catch.hpp"
 

@@ -3,8 +3,8 @@
 Each entry is the rule, the file, the text to replace, and its replacement.
 """
 
-SENDER = "gossip/replication/handover_sender.cpp"
-RECEIVER = "gossip/replication/handover_receiver.cpp"
+SENDER = "gossip/replication/handover/handover_sender.cpp"
+RECEIVER = "gossip/replication/handover/handover_receiver.cpp"
 OWNERSHIP = "gossip/cluster/ownership.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [
@@ -37,7 +37,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "    static_cast<void>(is_source);\n"),
     ("hand-over: a leaving node stays for it", "gossip/session/departure.cpp",
      "if (is_handing_over && ", "if (is_handing_over && false && "),
-    ("hand-over: a node that has never evicted has no idle values", "gossip/replication/handover_sender.cpp",
+    ("hand-over: a node that has never evicted has no idle values",
+     "gossip/replication/handover/handover_sender.cpp",
      " && store_.has_evicted()", ""),
     ("hand-over: a miss asks the draining owner", "gossip/fetch/sources.cpp",
      "  add(cluster_.ownership.draining_owner(hash));\n", ""),
@@ -45,6 +46,6 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "are_known && last - first == 1", "are_known"),
     ("identity: all count by their origins beside protocol 5", OWNERSHIP,
      "are_known && last - first == 1", "(are_known || true) && last - first == 1"),
-    ("catch-up: one member takes a large one for its region", "gossip/replication/region_source.cpp",
+    ("catch-up: one member takes a large one for its region", "gossip/replication/repair/region_source.cpp",
      "  taken_until_ = now.steady + timing::catch_up_stall;\n  if (sources_", "  if (sources_"),
 ]

@@ -4,7 +4,7 @@ ABSENCES = "gossip/liveness/absences.cpp"
 LIFECYCLE = "gossip/liveness/lifecycle.hpp"
 PEERS = "gossip/liveness/peers.cpp"
 STALLS = "gossip/liveness/stalls.cpp"
-SWEEP = "gossip/replication/row_sweep.cpp"
+SWEEP = "gossip/replication/repair/row_sweep.cpp"
 KEYS = "crdt/key_rules.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [

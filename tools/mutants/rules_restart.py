@@ -3,9 +3,9 @@
 Each entry is the rule, its changes, and the tests that must all fail, as in defences.py.
 """
 
-RESTORATION = "gossip/replication/restoration.cpp"
-CATCH_UP = "gossip/replication/catch_up_client.cpp"
-SPARES = "gossip/replication/spare_sender.cpp"
+RESTORATION = "gossip/replication/repair/restoration.cpp"
+CATCH_UP = "gossip/replication/repair/catch_up_client.cpp"
+SPARES = "gossip/replication/handover/spare_sender.cpp"
 
 RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
     ("restart: restored values are withheld",
@@ -56,7 +56,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [(CATCH_UP, "expects_neighbour(now, forgetful)", "(expects_neighbour(now, forgetful) && false)")],
      ["sim restart: nodes that return one after another"]),
     ("stubs: a restored peer needs those from before its start",
-     [("gossip/replication/backlog.cpp", "digests_.may_be_restored(*link)", "false")],
+     [("gossip/replication/streams/backlog.cpp", "digests_.may_be_restored(*link)", "false")],
      ["sim restart: nodes that return one after another"]),
     ("snapshot: one with a hash has version 2",
      [("gossip/snapshot/write.cpp", "has_hash || !fits_version_1(state)", "!fits_version_1(state)")],
@@ -72,7 +72,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [(SPARES, "item.rank + (item.sends_value ? 1 : 0)", "item.rank + (item.sends_value ? 9 : 0)")],
      ["gossip spares: a value goes to the next in rank"]),
     ("spares: the answer waits for large values",
-     [("gossip/replication/spare_keeper.cpp", "!offer->large.empty() || ", "")],
+     [("gossip/replication/handover/spare_keeper.cpp", "!offer->large.empty() || ", "")],
      ["gossip spares: a large value"]),
     ("spares: protocol 6 is offered none",
      [(SPARES, "link.speaks_spares() && is_live_neighbour", "is_live_neighbour")],

@@ -147,7 +147,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("loads: and a clear that lost", "crdt/shard/shard.cpp",
      "  loads.all_keys_came();\n  if (version < cleared_) return false;\n",
      "  if (version < cleared_) return false;\n  loads.all_keys_came();\n"),
-    ("loads: and one that is refused", "gossip/replication/receiver.cpp",
+    ("loads: and one that is refused", "gossip/replication/streams/receiver.cpp",
      "  store_.void_loads(meta);\n", ""),
     ("loads: not by what was held before", "crdt/shard/loads_under_way.hpp",
      "it->second.held == held ? std::next(it) : good_.erase(it);",

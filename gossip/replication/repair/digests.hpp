@@ -1,0 +1,58 @@
+// gossip/replication/repair/digests.hpp – exchanges digests, which carry watermarks, GC horizons and a request.
+// Not thread-safe: the engine serialises all calls.
+#pragma once
+
+#include "gossip/cluster/clock_watch.hpp"
+#include "gossip/cluster/cluster_state.hpp"
+#include "gossip/replication/repair/restoration.hpp"
+#include "gossip/replication/replica.hpp"
+
+namespace geolru::gossip {
+
+class Digests : Component {
+ public:
+  Digests(Context& context, ClusterState& cluster, Replica& replica, Restoration& restoration)
+      : Component{context}, cluster_{cluster}, replica_{replica}, restoration_{restoration} {}
+
+  /// Sends a digest, or defers it while the send window is full.
+  void send(Now now, Link& link, Request request);
+  /// Like send(), but omits the watermarks and GC horizons, for when only the request or the role matters.
+  void send_note(Link& link, Request request);
+
+  [[nodiscard]] Digest without_rows(const Link& link, Request request) const;
+  /// Adds the watermarks and GC horizons that rose since the link's last digest, and sends the digest. The
+  /// caller must have checked the send window.
+  void complete(Now now, Link& link, Digest& digest);
+  static void defer(Link& link, Request request);
+
+  /// Called when this node sends its hello. Returns the hash of the known origins, which the hello carries.
+  [[nodiscard]] std::uint64_t on_hello_sent(const Link& link);
+  /// Called with the peer's hash of the origins that it knows. If both nodes know the same origins, their
+  /// first digests list the watermarks by position, without the origins' ids.
+  void on_hello(const Link& link, std::uint64_t origins_hash);
+  /// Records the peer's watermarks and GC horizons in `link.progress`. Returns false if the digest lists
+  /// watermarks by position although the two nodes have no agreed list of origins.
+  [[nodiscard]] bool on_digest(Now now, Link& link, const Digest& digest);
+  [[nodiscard]] bool has_heard(const Link& link) const { return states_[link].has_heard; }
+  /// Returns true unless the peer's digests show that it has no snapshot which waits for a catch-up.
+  [[nodiscard]] bool may_be_restored(const Link& link) const {
+    return !has_heard(link) || restoration_.is_unconfirmed(link);
+  }
+
+ private:
+  /// What the peer has been sent, so that the next digest holds only the changes.
+  struct DigestState {
+    std::uint64_t sent_revision = 0;
+    bool was_pushed_to = false;  // The peer has begun an unrequested catch-up since the last digest.
+    // The origins hashed in this node's hello, kept for the first digests if the peer's hash matches.
+    std::shared_ptr<const KnownOrigins> hello_origins;
+    bool has_sent = false, has_heard = false;
+  };
+
+  ClusterState& cluster_;
+  Replica& replica_;
+  Restoration& restoration_;
+  PerLink<DigestState> states_{links_};
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,115 @@
+// gossip/replication/repair/restoration.hpp – decides when a node may serve the values that it restored from a
+// snapshot, and tells restored peers what this node can vouch for. Not thread-safe: the engine serialises all
+// calls.
+//
+// A restored value may have been erased while the node was down, so the store withholds it until the node is
+// confirmed in one of two ways:
+//
+//   1. The node has caught up from a witness: a peer that has followed the cluster since before the node
+//      closed, either itself or through the peers that it caught up from.
+//   2. No witness is left, because all nodes restarted. Then the node must have the knowledge of every run
+//      that it, or any of those runs, knew as a member.
+//
+// A node may close again before it is confirmed. It served the values that arrived in between, so those need
+// only a witness of the latest downtime. An unconfirmed node is a witness of the time since its first catch-up.
+//
+// A peer's testimony counts only at the end of the catch-up that it came with. So whatever a node claims to
+// know, it has already merged. tests/model/restarts.py checks these rules.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "gossip/cluster/cluster_state.hpp"
+
+namespace geolru::gossip {
+
+class Restoration : Component {
+ public:
+  /// A peer's testimony, as it stood when a catch-up began.
+  struct Heard {
+    Origin peer = Origin::none;
+    SteadyMs at{};
+    Testimony testimony;
+  };
+
+  Restoration(Context& context, Now now, ClusterState& cluster);
+
+  /// Returns true while the store withholds restored values.
+  [[nodiscard]] bool withholds() const { return !withheld_up_to().is_zero(); }
+  [[nodiscard]] Hlc withheld_up_to() const { return unconfirmed_ ? unconfirmed_->withheld_up_to : Hlc{}; }
+  void add_to(Health& health) const;
+  /// Returns true once after restored values have been released.
+  [[nodiscard]] bool take_released() { return std::exchange(was_released_, false); }
+  /// Returns true once after the restored values have been dropped.
+  [[nodiscard]] bool take_dropped() { return std::exchange(were_dropped_, false); }
+  /// Returns the state for a snapshot. Must be called after the last write of this run.
+  [[nodiscard]] SavedState save(Now now);
+
+  /// Called at Timer::restoration. Confirms the node, or stops waiting for a confirmation.
+  void on_tick(Now now);
+  /// Called when this node has emptied its store.
+  void start_from_nothing();
+
+  // -- Testimony -------------------------------------------------------------------------------------
+
+  /// Returns the part of the testimony that every digest carries.
+  [[nodiscard]] Testimony summary(const Link& link) const;
+  /// Returns the testimony for the digest that begins a catch-up.
+  [[nodiscard]] Testimony testify(Now now, const Link& link) const;
+  void on_digest(Now now, const Link& link, const Testimony& testimony);
+  /// Called when a catch-up or resync is complete and its watermarks are adopted.
+  void on_caught_up(Now now, const Heard& heard);
+
+  [[nodiscard]] bool is_unconfirmed(const Link& link) const { return peers_[link].is_unconfirmed; }
+  /// Returns true if the peer lacks writes of this node's last run, which its first catch-up may yet release.
+  [[nodiscard]] bool may_release_for(const Link& link) const;
+  /// Returns true if the peer is unconfirmed, and has not been told that this node's testimony has changed.
+  /// The caller must then send it a digest.
+  [[nodiscard]] bool take_news_for(const Link& link);
+  /// Returns true if this node is unconfirmed, and the peer's testimony has changed since the last catch-up
+  /// from it. The caller must then request another catch-up.
+  [[nodiscard]] bool take_request_to(Now now, const Link& link);
+
+ private:
+  struct Unconfirmed {
+    Hlc withheld_up_to;
+    bool has_caught_up = false;
+    bool is_overdue = false;          // A tick after `connect_timeout` has not released the values.
+    crdt::ScanPoint dropped_up_to{};  // Progress in dropping the values, once the wait has been given up.
+  };
+  struct Peer {
+    bool is_unconfirmed = false;
+    std::uint32_t revision = 0;           // The revision of the peer's testimony, as last announced.
+    std::optional<std::uint32_t> merged;  // The revision that came with the last complete catch-up.
+    std::uint32_t told = 0;  // The revision of this node's testimony that was last announced to the peer.
+    unsigned requests = 0;   // Number of requests since the last complete catch-up.
+    SteadyMs not_before{};   // Earliest time of the next request.
+  };
+
+  [[nodiscard]] std::size_t runs_missing() const;
+  [[nodiscard]] const SavedState& restored() const { return *options_.restart.restored; }
+  [[nodiscard]] bool spans(Now now, const Heard& heard, WallMs down_since) const;
+  void learn_witness(SteadyMs since);
+  void merge_runs(const Testimony& testimony);
+  void confirm_if_all_returned(Now now);
+  void confirm(Now now, const Words& how);
+  void give_up_some(Now now);
+  void release_above(Hlc withheld);
+
+  ClusterState& cluster_;
+  const Now started_;
+  std::optional<Unconfirmed> unconfirmed_;
+  std::optional<SteadyMs> witness_since_;  // Reaches back before a restart only once the node is confirmed.
+  std::set<Origin> awaited_, included_;    // Both only grow. Each has at most Testimony::runs_max runs.
+  std::vector<Origin> inherited_;          // The runs that this node's own snapshot included, newest first.
+  // The peers that have no membership record here because the clocks are far apart, and when each was last heard.
+  std::map<Origin, SteadyMs> unlisted_;
+  std::uint32_t revision_ = 0;  // Rises when the testimony changes.
+  bool was_released_ = false, were_dropped_ = false;
+  PerLink<Peer> peers_{links_};
+};
+
+}  // namespace geolru::gossip
