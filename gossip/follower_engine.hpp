@@ -3,7 +3,7 @@
 #pragma once
 
 #include "gossip/engine_state.hpp"
-#include "gossip/follow/following.hpp"
+#include "gossip/follow/follower/following.hpp"
 
 namespace geolru::gossip {
 

@@ -5,7 +5,7 @@
 #include "gossip/decide/deciding.hpp"
 #include "gossip/engine_state.hpp"
 #include "gossip/fetch/key_lister.hpp"
-#include "gossip/follow/serving.hpp"
+#include "gossip/follow/member/serving.hpp"
 #include "gossip/replication/repair/reserve_watch.hpp"
 #include "gossip/replication/repair/row_sweep.hpp"
 #include "gossip/session/incarnation.hpp"

@@ -1,10 +1,10 @@
 """Mutants of followers. Each entry is the rule, the file, the text to replace, and its replacement."""
 
-CALLS = "gossip/follow/following_calls.cpp"
-LIST = "gossip/follow/write_list.cpp"
-WRITES = "gossip/follow/following_writes.cpp"
-REPEATED = "gossip/follow/repeated_writes.cpp"
-LINKS = "gossip/follow/follower_links.cpp"
+CALLS = "gossip/follow/follower/following_calls.cpp"
+LIST = "gossip/follow/follower/write_list.cpp"
+WRITES = "gossip/follow/follower/following_writes.cpp"
+REPEATED = "gossip/follow/member/repeated_writes.cpp"
+LINKS = "gossip/follow/member/follower_links.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [
     ("followers: a write has a deadline", CALLS, "member_time(now) + left)", "member_time(now) + 60 * left)"),
@@ -12,13 +12,13 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "if (call.is_listed()) list_unanswered(now, call);\n      if", "if"),
     ("followers: a goodbye shows that a call has not run", CALLS,
      "= !is_goodbye &&", "= (is_goodbye || 1) &&"),
-    ("followers: an increment is atomic in the region", "gossip/follow/serving.cpp",
+    ("followers: an increment is atomic in the region", "gossip/follow/member/serving.cpp",
      "call.operation, call.terms}", "call.operation, {.is_alone = true}}"),
-    ("followers: values go with their link", "gossip/follow/following.cpp",
+    ("followers: values go with their link", "gossip/follow/follower/following.cpp",
      "if (was_attached) store_.drop_copies(crdt::clear_hash);", ""),
-    ("followers: a parting one keeps no copies", "gossip/follow/following.cpp",
+    ("followers: a parting one keeps no copies", "gossip/follow/follower/following.cpp",
      "  answer.has_row = false;\n", ""),
-    ("followers: a lagging member is distrusted", "gossip/follow/follower_copies.cpp",
+    ("followers: a lagging member is distrusted", "gossip/follow/follower/follower_copies.cpp",
      "lacked_ = seen_;", ""),
     ("followers: a dropped row leaves a notice", "crdt/store/follower_rows.cpp",
      "drop(row, {.hash = row->first.first})", "drop(row, {.hash = KeyHash{1}})"),
@@ -41,11 +41,11 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "is_of_call || is_of_repetition", "(is_of_call && false) || is_of_repetition"),
     ("repetition: and to the stub of an earlier repetition", REPEATED,
      "held.as_of == set.meta.as_of", "false"),
-    ("repetition: a new stamp has a deadline", "gossip/follow/serving.cpp",
+    ("repetition: a new stamp has a deadline", "gossip/follow/member/serving.cpp",
      "tick(now.wall) > part.deadline)", "tick(now.wall) < Hlc{})"),
     ("followers: any byte keeps the link", "gossip/member_engine.cpp",
      "follower->heard_at = now.steady;", "static_cast<void>(follower);"),
     ("followers: a frame must end", LINKS, "now.steady - follower.framed_at >= timing::frame_max", "false"),
-    ("followers: large values take turns", "gossip/follow/postponed_answers.cpp",
+    ("followers: large values take turns", "gossip/follow/member/postponed_answers.cpp",
      "return unsent < turns_bytes_max &&", "return unsent < 99 * turns_bytes_max &&"),
 ]

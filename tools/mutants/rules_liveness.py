@@ -30,7 +30,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "target.failing_since > since", "true"),
     ("liveness: seeds may name this node", "gossip/cluster/dialer.cpp",
      "target.failing_since > since || ", ""),
-    ("liveness: the neighbours name a follower that delays them", "gossip/follow/follower_links.cpp",
+    ("liveness: the neighbours name a follower that delays them", "gossip/follow/member/follower_links.cpp",
      ">= slow_acknowledgement", ">= 100 * slow_acknowledgement"),
     ("row sweep: it needs writes on both sides", SWEEP,
      " || news_at_ < loss.noticed_at", ""),

@@ -25,6 +25,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "if (reported_at - known < prompt_lag)", "if (reported_at > WallMs{})"),
     ("unfit: a member that misses a neighbour decides nothing", "gossip/elect/election.cpp",
      "fitness_.misses_neighbour || ", ""),
-    ("unfit: followers leave a member that has lost its neighbours", "gossip/follow/member_search.cpp",
+    ("unfit: followers leave a member that has lost its neighbours",
+     "gossip/follow/follower/member_search.cpp",
      "is_neighbour) >= 2", "is_neighbour) < 0"),
 ]

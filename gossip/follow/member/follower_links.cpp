@@ -1,4 +1,4 @@
-#include "gossip/follow/follower_links.hpp"
+#include "gossip/follow/member/follower_links.hpp"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
-// gossip/follow/serving_loads.cpp – the part of Serving that runs the loads of followers. This node claims
+// gossip/follow/member/serving_loads.cpp – the part of Serving that runs the loads of followers. This node claims
 // the key's lease, tries to fetch the value from peers, and registers the load in its own store. Only then
 // does it send one follower a grant, which is the permission to run the loader.
-#include "gossip/follow/serving.hpp"
+#include "gossip/follow/member/serving.hpp"
 
 namespace geolru::gossip {
 

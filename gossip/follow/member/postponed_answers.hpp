@@ -1,4 +1,4 @@
-// gossip/follow/postponed_answers.hpp – a member's answers with values that must wait before they are sent.
+// gossip/follow/member/postponed_answers.hpp – a member's answers with values that must wait before they are sent.
 // Not thread-safe: the engine serialises all calls.
 //
 // An answer waits while its link's send window is full. Large values also take turns among all links, since
@@ -10,7 +10,7 @@
 #include <deque>
 #include <map>
 
-#include "gossip/follow/follower_links.hpp"
+#include "gossip/follow/member/follower_links.hpp"
 
 namespace geolru::gossip {
 

@@ -1,4 +1,4 @@
-#include "gossip/follow/member_search.hpp"
+#include "gossip/follow/follower/member_search.hpp"
 
 #include <algorithm>
 #include <tuple>

@@ -1,4 +1,4 @@
-#include "gossip/follow/write_list.hpp"
+#include "gossip/follow/follower/write_list.hpp"
 
 #include <algorithm>
 

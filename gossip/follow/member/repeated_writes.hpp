@@ -1,4 +1,4 @@
-// gossip/follow/repeated_writes.hpp – merges into a member's store the sets and erases that a follower repeats
+// gossip/follow/member/repeated_writes.hpp – merges into a member's store the sets and erases that a follower repeats
 // on a new link. Not thread-safe: the engine serialises all calls.
 //
 // A repeated write keeps its original time, so it loses to every later write. Whatever the outcome, the

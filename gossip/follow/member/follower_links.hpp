@@ -1,4 +1,4 @@
-// gossip/follow/follower_links.hpp – a member's links with its followers: attachment, invalidation notices,
+// gossip/follow/member/follower_links.hpp – a member's links with its followers: attachment, invalidation notices,
 // heartbeats and goodbyes. Not thread-safe: the engine serialises all calls.
 //
 // These links are not in Links, so no other component sees them. Each link delivers in order, and the member

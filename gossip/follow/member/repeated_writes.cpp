@@ -1,4 +1,4 @@
-#include "gossip/follow/repeated_writes.hpp"
+#include "gossip/follow/member/repeated_writes.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "gossip/follow/serving.hpp"
+#include "gossip/follow/member/serving.hpp"
 
 #include "crdt/mix.hpp"
 

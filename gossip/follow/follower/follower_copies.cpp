@@ -1,4 +1,4 @@
-#include "gossip/follow/follower_copies.hpp"
+#include "gossip/follow/follower/follower_copies.hpp"
 
 namespace geolru::gossip {
 

@@ -1,7 +1,7 @@
-// gossip/follow/following_calls.cpp – the part of Following that sends calls and ends them.
+// gossip/follow/follower/following_calls.cpp – the part of Following that sends calls and ends them.
 #include <algorithm>
 
-#include "gossip/follow/following.hpp"
+#include "gossip/follow/follower/following.hpp"
 
 namespace geolru::gossip {
 namespace {

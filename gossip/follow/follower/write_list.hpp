@@ -1,4 +1,4 @@
-// gossip/follow/write_list.hpp – the writes of a follower that its region may still lack. Not thread-safe:
+// gossip/follow/follower/write_list.hpp – the writes of a follower that its region may still lack. Not thread-safe:
 // the engine serialises all calls.
 //
 // Each key, tag or clear has at most one row, and the rows are in the order of their last write. A row stays

@@ -1,4 +1,4 @@
-#include "gossip/follow/following.hpp"
+#include "gossip/follow/follower/following.hpp"
 
 #include <algorithm>
 

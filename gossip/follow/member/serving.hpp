@@ -1,4 +1,4 @@
-// gossip/follow/serving.hpp – executes the calls of followers as this node's own. Not thread-safe: the engine
+// gossip/follow/member/serving.hpp – executes the calls of followers as this node's own. Not thread-safe: the engine
 // serialises all calls.
 //
 // A follower's call that must wait passes through the same components as a call of the local application. The
@@ -10,9 +10,9 @@
 #include "gossip/cluster/clear_log.hpp"
 #include "gossip/decide/deciding.hpp"
 #include "gossip/fetch/read_reports.hpp"
-#include "gossip/follow/follower_links.hpp"
-#include "gossip/follow/postponed_answers.hpp"
-#include "gossip/follow/repeated_writes.hpp"
+#include "gossip/follow/member/follower_links.hpp"
+#include "gossip/follow/member/postponed_answers.hpp"
+#include "gossip/follow/member/repeated_writes.hpp"
 
 namespace geolru::gossip {
 

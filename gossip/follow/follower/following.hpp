@@ -1,4 +1,4 @@
-// gossip/follow/following.hpp – the engine of a follower, which forwards every call to one member.
+// gossip/follow/follower/following.hpp – the engine of a follower, which forwards every call to one member.
 // Not thread-safe: the engine serialises all calls.
 //
 // The follower lists each write until the member's neighbours have it. If the link ends first, the follower
@@ -11,9 +11,9 @@
 #include <deque>
 #include <map>
 
-#include "gossip/follow/follower_copies.hpp"
-#include "gossip/follow/member_search.hpp"
-#include "gossip/follow/write_list.hpp"
+#include "gossip/follow/follower/follower_copies.hpp"
+#include "gossip/follow/follower/member_search.hpp"
+#include "gossip/follow/follower/write_list.hpp"
 
 namespace geolru::gossip {
 

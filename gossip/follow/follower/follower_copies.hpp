@@ -1,4 +1,4 @@
-// gossip/follow/follower_copies.hpp – updates a follower's store and clock from the messages of the member
+// gossip/follow/follower/follower_copies.hpp – updates a follower's store and clock from the messages of the member
 // that serves the follower. Not thread-safe: the engine serialises all calls.
 //
 // The store keeps values only while the link to the member lasts. The member tracks each such value in a

@@ -1,4 +1,4 @@
-#include "gossip/follow/postponed_answers.hpp"
+#include "gossip/follow/member/postponed_answers.hpp"
 
 namespace geolru::gossip {
 namespace {

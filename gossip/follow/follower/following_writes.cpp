@@ -1,8 +1,8 @@
-// gossip/follow/following_writes.cpp – the part of Following that lists writes, and repeats them on a new
+// gossip/follow/follower/following_writes.cpp – the part of Following that lists writes, and repeats them on a new
 // link. The aim is that a delayed write does what the same write of a cut-off member would have done.
 #include <algorithm>
 
-#include "gossip/follow/following.hpp"
+#include "gossip/follow/follower/following.hpp"
 
 namespace geolru::gossip {
 namespace {

@@ -1,4 +1,4 @@
-// gossip/follow/member_search.hpp – finds the member that a follower should link to. Not thread-safe: the
+// gossip/follow/follower/member_search.hpp – finds the member that a follower should link to. Not thread-safe: the
 // engine serialises all calls.
 //
 // A round tries one address at a time: the preferred member, the serving members of the follower's zone,
