@@ -17,12 +17,12 @@
 #include "crdt/units.hpp"
 #include "demo/report/print.hpp"
 #include "demo/report/run_page.hpp"
-#include "demo/sim/faults.hpp"
-#include "demo/sim/follower_check.hpp"
-#include "demo/sim/plan.hpp"
-#include "demo/sim/recorder.hpp"
-#include "demo/sim/regions.hpp"
-#include "demo/sim/swarm.hpp"
+#include "demo/sim/faults/faults.hpp"
+#include "demo/sim/scenarios/followers.hpp"
+#include "demo/sim/scenarios/plan.hpp"
+#include "demo/sim/scenarios/recorder.hpp"
+#include "demo/sim/scenarios/swarm.hpp"
+#include "demo/sim/world/regions.hpp"
 
 namespace {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "demo/node/histogram.hpp"
-#include "demo/sim/trace.hpp"
+#include "demo/sim/users/trace.hpp"
 #include "geolru/cache.hpp"
 
 namespace geolru::demo {

@@ -5,7 +5,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "demo/sim/report.hpp"
+#include "demo/sim/scenarios/report.hpp"
 
 namespace geolru::sim {
 

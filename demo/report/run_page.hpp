@@ -4,7 +4,7 @@
 #include <ostream>
 #include <string>
 
-#include "demo/sim/recorder.hpp"
+#include "demo/sim/scenarios/recorder.hpp"
 
 namespace geolru::sim {
 

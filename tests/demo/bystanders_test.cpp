@@ -1,7 +1,7 @@
 // The checks of bystanders and of repetitions are seen to fail, and to excuse only what they should.
-#include "demo/sim/bystanders.hpp"
+#include "demo/sim/checkers/bystanders.hpp"
 
-#include "demo/sim/cluster.hpp"
+#include "demo/sim/scenarios/cluster.hpp"
 #include "tests/support/catch.hpp"
 
 namespace {

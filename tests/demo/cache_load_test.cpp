@@ -1,12 +1,12 @@
 // Users who call get_or_load, and how the report says that they were answered.
-#include "demo/sim/cache_load.hpp"
+#include "demo/sim/users/cache_load.hpp"
 
 #include <unistd.h>
 
 #include <filesystem>
 #include <fstream>
 
-#include "demo/sim/plan.hpp"
+#include "demo/sim/scenarios/plan.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::sim;

@@ -1,8 +1,8 @@
 // The simulator's check of atomic calls, touches and confirmed writes. The swarm runs it for every seed.
-#include "demo/sim/call_check.hpp"
+#include "demo/sim/scenarios/calls.hpp"
 
-#include "demo/sim/freeze_check.hpp"
-#include "demo/sim/use_check.hpp"
+#include "demo/sim/scenarios/freeze.hpp"
+#include "demo/sim/scenarios/keys_in_use.hpp"
 #include "tests/support/catch.hpp"
 
 TEST_CASE("calls: counters, tokens and sessions keep their promises through faults and a rolling restart",

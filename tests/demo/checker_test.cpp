@@ -1,9 +1,9 @@
 // The checker is seen to fail: each test plants a bug and names the invariant that it breaks.
-#include "demo/sim/checker.hpp"
+#include "demo/sim/checkers/checker.hpp"
 
 #include <optional>
 
-#include "demo/sim/cluster.hpp"
+#include "demo/sim/scenarios/cluster.hpp"
 #include "gossip/wire/codec.hpp"
 #include "tests/support/catch.hpp"
 

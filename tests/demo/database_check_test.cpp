@@ -1,8 +1,8 @@
 // Loads against a database: the simulator's check, which the swarm runs for every seed, and the members whose
 // watermarks backdate a load.
-#include "demo/sim/database_check.hpp"
+#include "demo/sim/scenarios/lagging_database.hpp"
 
-#include "demo/sim/cluster.hpp"
+#include "demo/sim/scenarios/cluster.hpp"
 #include "tests/support/catch.hpp"
 
 namespace geolru::sim {

@@ -1,10 +1,10 @@
 // The yardstick of a region's hit ratio, beside the plainest LRU that there is.
-#include "demo/sim/pooled_lru.hpp"
+#include "demo/sim/users/pooled_lru.hpp"
 
 #include <algorithm>
 #include <vector>
 
-#include "demo/sim/random.hpp"
+#include "demo/sim/world/random.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::sim;

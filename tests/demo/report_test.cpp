@@ -2,7 +2,7 @@
 #include <nlohmann/json.hpp>
 
 #include "demo/report/print.hpp"
-#include "demo/sim/plan.hpp"
+#include "demo/sim/scenarios/plan.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::sim;

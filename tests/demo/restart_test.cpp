@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <string>
 
-#include "demo/sim/restore_checker.hpp"
-#include "demo/sim/swarm.hpp"
+#include "demo/sim/checkers/restore_checker.hpp"
+#include "demo/sim/scenarios/swarm.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru;

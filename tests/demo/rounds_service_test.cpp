@@ -1,5 +1,5 @@
 // Whole regions that miss a few keys, with loaders that find nothing, throw or are overtaken. The LeaseChecker judges them.
-#include "demo/sim/cluster.hpp"
+#include "demo/sim/scenarios/cluster.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::sim;

@@ -1,7 +1,7 @@
 // A narrow line between regions: one named case of the simulator's check for each fault.
-#include "demo/sim/cluster.hpp"
-#include "demo/sim/slow_link_check.hpp"
-#include "demo/sim/whole_regions.hpp"
+#include "demo/sim/scenarios/slow_link.hpp"
+#include "demo/sim/scenarios/cluster.hpp"
+#include "demo/sim/scenarios/whole_regions.hpp"
 #include "tests/support/catch.hpp"
 
 namespace geolru::sim {

@@ -2,9 +2,9 @@
 #include <cstdlib>
 #include <string>
 
-#include "demo/sim/cluster.hpp"
-#include "demo/sim/plan.hpp"
-#include "demo/sim/swarm.hpp"
+#include "demo/sim/scenarios/cluster.hpp"
+#include "demo/sim/scenarios/plan.hpp"
+#include "demo/sim/scenarios/swarm.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::sim;

@@ -1,14 +1,14 @@
 // Traces as people and spreadsheets save them.
-#include "demo/sim/trace.hpp"
+#include "demo/sim/users/trace.hpp"
 
 #include <unistd.h>
 
 #include <filesystem>
 #include <fstream>
 
-#include "demo/sim/decompress.hpp"
-#include "demo/sim/faults.hpp"
-#include "demo/sim/plan.hpp"
+#include "demo/sim/faults/faults.hpp"
+#include "demo/sim/scenarios/plan.hpp"
+#include "demo/sim/users/decompress.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::sim;

@@ -1,5 +1,5 @@
 // The faults that leave a member half-broken, each with several seeds.
-#include "demo/sim/unfit_check.hpp"
+#include "demo/sim/scenarios/unfit.hpp"
 
 #include "tests/support/catch.hpp"
 

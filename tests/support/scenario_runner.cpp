@@ -9,10 +9,10 @@
 #include <stdexcept>
 #include <vector>
 
-#include "demo/sim/checker.hpp"
-#include "demo/sim/plan.hpp"
-#include "demo/sim/transcript.hpp"
-#include "demo/sim/world.hpp"
+#include "demo/sim/checkers/checker.hpp"
+#include "demo/sim/scenarios/plan.hpp"
+#include "demo/sim/world/transcript.hpp"
+#include "demo/sim/world/world.hpp"
 
 namespace geolru::tests {
 

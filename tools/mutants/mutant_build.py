@@ -33,7 +33,7 @@ PRECOMPILED = {
     "libengine.a": "gossip/engine_state.hpp",
     "libtransport.a": "gossip/engine.hpp",
     "libgeolru_internal.a": "lib/cache_impl.hpp",
-    "libsim.a": "demo/sim/world.hpp",
+    "libsim.a": "demo/sim/world/world.hpp",
     "geolru-node": "demo/node/node.hpp",
     "test_crdt": "tests/crdt/support.hpp",
     "test_crdt_threads": "tests/support/catch.hpp",

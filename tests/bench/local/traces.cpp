@@ -6,7 +6,7 @@
 #include <list>
 #include <unordered_map>
 
-#include "demo/sim/trace.hpp"
+#include "demo/sim/users/trace.hpp"
 #include "tests/bench/local/tasks.hpp"
 
 namespace geolru::bench {

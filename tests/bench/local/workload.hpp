@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "demo/sim/random.hpp"
+#include "demo/sim/world/random.hpp"
 
 namespace geolru::bench {
 

@@ -11,7 +11,7 @@
 #include <stdexcept>
 #include <thread>
 
-#include "demo/sim/random.hpp"
+#include "demo/sim/world/random.hpp"
 #include "tests/bench/local/workload.hpp"
 
 namespace geolru::bench {

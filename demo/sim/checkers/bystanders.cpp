@@ -1,0 +1,271 @@
+#include "demo/sim/checkers/bystanders.hpp"
+
+#include <algorithm>
+
+namespace geolru::sim {
+namespace {
+
+constexpr Us bystanders_looked_at_every = 200ms;
+
+std::string bystander_name(const Write& set) {
+  return "key " + set.key + ", whose set #" + std::to_string(set.id) + " at " +
+         std::to_string(set.made_at.count() / 1'000) + " ms was confirmed,";
+}
+
+/// Returns the hashes whose records can end a set: its key, its tags and the clear.
+std::vector<KeyHash> hashes_that_end(const Write& set) {
+  std::vector<KeyHash> hashes{set.hash, crdt::clear_hash};
+  for (const crdt::Tag tag : crdt::Attributes{set.attributes}.tags()) hashes.push_back(crdt::tag_hash(tag));
+  return hashes;
+}
+
+bool beats(const Write& record, const Write& set) {
+  return crdt::is_tag_hash(record.hash) ? record.as_of >= set.as_of : record.version() > set.version();
+}
+
+}  // namespace
+
+const char* Bystanders::name(std::size_t fate) {
+  static constexpr std::array<const char*, fates> names{
+      "bystanders served after the heal",
+      "bystanders without a holder, untouched after the heal",
+      "bystanders that lasted until they expired",
+      "bystanders that lasted until they were set again",
+      "bystanders excused: a call erased them",
+      "bystanders excused: all holders stopped",
+      "bystanders excused: a resync after a full reserve",
+      "bystanders excused: a dropped snapshot",
+      "bystanders excused: a follower's delayed erase",
+      "bystanders excused: a follower's delayed set as a stub",
+      "bystanders excused: a member of protocol 8",
+      "bystanders excused: a wrong clock"};
+  return names.at(fate);
+}
+
+Bystanders::Bystanders(World& world, const Checker& checker, Callers& callers,
+                       const FollowerWrites& followers, const Faults& faults)
+    : RuleChecker{world, checker},
+      callers_{callers},
+      followers_{followers},
+      faults_{faults},
+      random_{faults.seed ^ 0xb157a2de} {}
+
+// -- Becoming a bystander ----------------------------------------------------------------------------
+
+void Bystanders::run() {
+  timers_.cancel();
+  if (faults_.bystanders != 0) use();
+}
+
+void Bystanders::use() {
+  timers_.after(Us{random_.between(1, 500'000)}, [this] { use(); });
+  const NodeId node = random_.below(world_.size());
+  const std::string key = Faults::bystander_key(random_.below(faults_.bystanders));
+  if (!callers_.may_call(node)) return;
+  if (watches_.contains(world_.hash(key))) return static_cast<void>(world_.get(node, key));
+  confirm(node, key, world_.set(node, key, world_.spec(node).store.max_ttl));
+}
+
+void Bystanders::confirm(NodeId node, const std::string& key, const Stamp& set) {
+  if (faults_.bystanders == 0) return;
+  const bool is_healthy = is_heard_of(set.origin);
+  callers_.confirm(node, set, [this, hash = world_.hash(key), set, is_healthy](bool is_confirmed) {
+    if (is_confirmed && is_healthy) watch(hash, set);
+    if (is_confirmed && !is_healthy) ++unheard_of_;
+  });
+}
+
+/// Returns whether another running member knows of this one. A member that is merely cut off is known.
+bool Bystanders::is_heard_of(Origin member) const {
+  const auto is_it = [&](const gossip::MemberView& view) { return view.origin == member && !view.self; };
+  return std::ranges::any_of(world_.members_up(), [&](NodeId node) {
+    return std::ranges::any_of(world_.engine(node).members(world_.now_at(node)), is_it);
+  });
+}
+
+void Bystanders::watch(KeyHash hash, const Stamp& stamp) {
+  const History& history = checker_.history();
+  const Write& set = *history.find(hash, {stamp.hlc, stamp.origin});
+  const auto is_later = [&](const Write& other) { return beats(other, set); };
+  for (const KeyHash other : hashes_that_end(set)) {
+    if (history.newest(other, is_later) != nullptr || history.any_lost(other, is_later)) return;
+  }
+  ++watched_;
+  Watch& watch = watches_[hash] = {set};
+  for (NodeId node = 0; node < world_.size(); ++node) static_cast<void>(note_holder(node, watch));
+}
+
+void Bystanders::end_if(const std::function<bool(Watch&)>& ends) {
+  for (auto each = watches_.begin(); each != watches_.end();) {
+    const bool is_over = has_expired(each->second.set) ? end(expired) : ends(each->second);
+    each = is_over ? watches_.erase(each) : std::next(each);
+  }
+}
+
+bool Bystanders::has_expired(const Write& set) const { return world_.now() - set.made_at >= set.ttl; }
+
+// -- Newer records -----------------------------------------------------------------------------------
+
+void Bystanders::wrote(NodeId, const Write& write) {
+  if (!write.is_clear() && !crdt::is_tag_hash(write.hash) && !watches_.contains(write.hash)) return;
+  end_if([&](const Watch& watch) {
+    return beats(write, watch.set) && std::ranges::count(hashes_that_end(watch.set), write.hash) != 0 &&
+           end(fate_by(write, watch.set));
+  });
+}
+
+Bystanders::Fate Bystanders::fate_by(const Write& record, const Write& set) const {
+  if (!followers_.errand()) return record.deleted ? erased : replaced;
+  Fate fate = fates;
+  for (const FollowerWrites::Call* call : followers_.sources_of(record))
+    fate = std::min(fate, fate_by(*call, record, set).value_or(fates));
+  if (fate != fates) return fate;
+  const char* kind = record.is_clear() ? "a clear" : record.deleted ? "an erase" : "an older set";
+  checker_.fail("Bystander: a follower's repetition has destroyed a key", record.made_by,
+                bystander_name(set) + " is lost to " + kind + " of " +
+                    world_.name(followers_.errand()->follower) + ", #" + std::to_string(record.id));
+}
+
+/// Returns the fate of the set if `call` explains the record that has beaten it.
+std::optional<Bystanders::Fate> Bystanders::fate_by(const FollowerWrites::Call& call, const Write& record,
+                                                    const Write& set) const {
+  const bool is_repetition = followers_.errand()->is_repetition;
+  if (call.is_unanswered() && (is_repetition ? call.is_erase : call.write.deleted))
+    return is_repetition || call.returned != Us::max() ? delayed_erase : erased;
+  if (record.deleted) {
+    if (world_.spec(record.made_by).protocol == 8) return older_protocol;
+    return followers_.may_be_too_far_ahead(call) ? std::optional{wrong_clock} : std::nullopt;
+  }
+  if (call.answer) return std::nullopt;
+  if (set.made_at - faults_.max_drift <= call.returned)
+    return followers_.is_stub(record.stamp) ? delayed_stub : replaced;
+  const bool is_misdated =
+      followers_.may_be_misdated(call) && record.as_of.ms() <= followers_.latest_time_of(call);
+  return is_misdated ? std::optional{wrong_clock} : std::nullopt;
+}
+
+// -- Holders -----------------------------------------------------------------------------------------
+
+Bystanders::View Bystanders::view_of(NodeId node) const {
+  const gossip::Engine& engine = world_.engine(node);
+  return {world_.now(), engine.stats().values_dropped_by_resync, engine.stats().lives_from_nothing,
+          engine.withheld_up_to()};
+}
+
+/// Looks in the very step of each event that may excuse a loss, so that the event excuses no later loss.
+void Bystanders::stepped(NodeId node) {
+  if (faults_.bystanders == 0) return;
+  note_forgetting(node);  // A burst can overflow the reserve, which is then repaid within one round trip.
+  const View &before = views_[node], now = view_of(node);
+  if (now.looked_at - before.looked_at >= bystanders_looked_at_every ||
+      now.dropped_by_resync != before.dropped_by_resync ||
+      now.lives_from_nothing != before.lives_from_nothing || now.withheld_up_to != before.withheld_up_to)
+    look(node);
+}
+
+/// Notes whether a member has forgotten stubs with a full reserve.
+void Bystanders::note_forgetting(NodeId node) {
+  // A store borrows from its reserve in steps, and repays a part whenever it forgets stubs.
+  constexpr std::size_t loan_bytes = 256;
+  const crdt::StoreStats stats = world_.store(node).stats();
+  const bool has_forgotten = std::exchange(stubs_dropped_[node], stats.stubs_dropped) != stats.stubs_dropped;
+  if (has_forgotten && stats.reserve_bytes + loan_bytes >= faults_.reserve_bytes * 3 / 4)
+    reserve_full_at_ = world_.now();
+}
+
+void Bystanders::look(NodeId node) {
+  const bool has_resynced = view_of(node).dropped_by_resync != views_[node].dropped_by_resync;
+  for (NodeId each = 0; each < world_.size(); ++each) {
+    if (each == node || (has_resynced && world_.up(each))) note_forgetting(each);
+  }
+  end_if([&](Watch& watch) {
+    return !note_holder(node, watch) && watch.holders.contains(node) &&
+           lose_holder(node, watch, reason_for_loss(node, watch));
+  });
+  views_[node] = view_of(node);
+}
+
+/// Returns whether the member is a holder now.
+bool Bystanders::note_holder(NodeId node, Watch& watch) {
+  if (!world_.up(node) || !faults_.has_room(world_.spec(node).store)) return false;
+  const auto held = world_.store(node).peek(watch.set.hash);
+  if (!held || !held->block || held->meta.version() != watch.set.version()) return false;
+  const bool is_withheld = held->meta.as_of <= world_.engine(node).withheld_up_to();
+  if (!is_withheld && !world_.store(node).serves(*held, world_.wall(node))) return false;
+  watch.holders[node] = is_withheld;
+  watch.unexcused.erase(node);
+  if (!std::exchange(watch.was_held, true)) ++held_;
+  return true;
+}
+
+std::optional<Bystanders::Fate> Bystanders::reason_for_loss(NodeId node, const Watch& watch) const {
+  const Write& set = watch.set;
+  const View &before = views_.at(node), now = view_of(node);
+  if (world_.store(node).clock().now(world_.wall(node)) >= set.as_of.ms() + set.ttl)
+    return world_.now() - set.made_at >= set.ttl - 2 * faults_.max_drift ? expired : wrong_clock;
+  if (now.lives_from_nothing != before.lives_from_nothing) return wrong_clock;
+  if (now.dropped_by_resync != before.dropped_by_resync) {
+    // A GC horizon passes the set only after it, by the clock of the forgotten write.
+    const Us since = set.made_at - followers_.clock_spread();
+    if (reserve_full_at_ >= since) return resynced;
+    // The peers keep no stubs for the time before a member's start, which a fast clock puts in the future. A
+    // slow clock holds the member's watermarks back, while new peers adopt its GC horizons.
+    const Ms error = std::chrono::abs(world_.wall_error(node));
+    if (error > faults_.max_drift && followers_.were_clocks_wrong()) return wrong_clock;
+  }
+  if (watch.holders.at(node)) return snapshot_lost;
+  return std::nullopt;
+}
+
+/// Returns true if the member was the last holder, which ends the watch.
+bool Bystanders::lose_holder(NodeId node, Watch& watch, std::optional<Fate> reason) {
+  watch.holders.erase(node);
+  if (!reason) {
+    const bool is_resync = view_of(node).dropped_by_resync != views_.at(node).dropped_by_resync;
+    watch.unexcused[node] = "dropped it at " + std::to_string(world_.now().count() / 1'000) + " ms" +
+                            (is_resync ? " in a resync, although no reserve was full" : "") + ", and had " +
+                            checker_.describe(node, watch.set.hash);
+  }
+  for (NodeId other = 0; other < world_.size() && watch.holders.empty(); ++other) {
+    if (other != node) static_cast<void>(note_holder(other, watch));
+  }
+  if (!watch.holders.empty()) return false;
+  if (watch.unexcused.empty() || reason == expired) return end(*reason);
+  const auto& [culprit, what] = *watch.unexcused.begin();
+  checker_.fail("Bystander: no member holds a key any more", culprit,
+                bystander_name(watch.set) + " is lost. This node " + what);
+}
+
+/// A holder that has saved a snapshot stays a holder while it is down.
+void Bystanders::crashing(NodeId node) {
+  if (faults_.bystanders == 0) return;
+  look(node);
+  if (world_.has_snapshot(node)) return;
+  end_if([&](Watch& watch) { return watch.holders.contains(node) && lose_holder(node, watch, crashed); });
+}
+
+void Bystanders::started(NodeId node) {
+  views_[node] = view_of(node);
+  stubs_dropped_[node] = 0;
+  end_if([&](Watch& watch) {
+    if (!watch.holders.contains(node) || note_holder(node, watch)) return false;
+    return lose_holder(node, watch, world_.was_restored(node) ? reason_for_loss(node, watch) : snapshot_lost);
+  });
+}
+
+/// The test of the audits removes slots on purpose, after the heal.
+void Bystanders::lost_slot(NodeId node) {
+  end_if([&](Watch& watch) {
+    return watch.holders.contains(node) && !note_holder(node, watch) && end(survived);
+  });
+}
+
+void Bystanders::check_end() {
+  for (NodeId node = 0; node < world_.size() && !watches_.empty(); ++node) look(node);
+  end_if([&](const Watch& watch) {
+    const bool is_served = std::ranges::any_of(watch.holders, [](const auto& each) { return !each.second; });
+    return end(is_served ? survived : watch.was_held ? snapshot_lost : untouched);
+  });
+}
+
+}  // namespace geolru::sim

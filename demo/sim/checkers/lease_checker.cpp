@@ -1,0 +1,123 @@
+// demo/sim/checkers/lease_checker.cpp – see lease_checker.hpp.
+#include "demo/sim/checkers/lease_checker.hpp"
+
+#include <algorithm>
+
+namespace geolru::sim {
+
+namespace {
+
+std::optional<std::string> loaded_bytes(const crdt::BlockRef& value) {
+  return value ? std::optional<std::string>{value->value()} : std::nullopt;
+}
+
+}  // namespace
+
+void LeaseChecker::claims(NodeId node, KeyHash hash, gossip::ClaimId id) {
+  waits_[node].push_back({.hash = hash,
+                          .id = id,
+                          .since = world_.now_at(node).steady,
+                          .at = world_.now(),
+                          .membership = is_prompt_ ? membership(world_.region(node)) : std::nullopt});
+}
+
+void LeaseChecker::decided(NodeId node, const gossip::Output& output) {
+  const auto* claimed = std::get_if<gossip::Claimed>(&output);
+  if (claimed == nullptr || claimed->answer == gossip::Claimed::Answer::taken) return;
+  const auto found = std::ranges::find(waits_[node], claimed->id, &Wait::id);
+  if (found == waits_[node].end()) return;
+  Wait wait = *found;
+  waits_[node].erase(found);
+  if (wait.membership && wait.membership != membership(world_.region(node))) wait.membership.reset();
+  if (wait.membership && wait.loads > 2)
+    checker_.fail("Rounds", node,
+                  "a reader has waited for " + std::to_string(wait.loads) + " loads of others");
+  if (claimed->answer == gossip::Claimed::Answer::granted) check_grant(node, wait);
+  if (claimed->answer == gossip::Claimed::Answer::shared) check_shared(node, wait, claimed->value);
+}
+
+void LeaseChecker::check_grant(NodeId node, const Wait& wait) {
+  auto& holders = leases_of(node, wait.hash).holders;
+  for (const Holder& holder : holders) {
+    const bool is_over = world_.now() - holder.since >= Us{load_wait - late_most};
+    if (is_over || !wait.membership || holder.membership != wait.membership) continue;
+    checker_.fail("Rights", node,
+                  "it may load a key that node " + world_.name(holder.node) + " has loaded for " +
+                      std::to_string((world_.now() - holder.since).count() / 1'000) + " ms");
+  }
+  holders.push_back({node, wait.id, world_.now(), wait.membership});
+}
+
+void LeaseChecker::check_shared(NodeId node, const Wait& wait, const crdt::BlockRef& value) {
+  const auto& results = leases_of(node, wait.hash).results;
+  const auto result = results.find(loaded_bytes(value));
+  if (result == results.end() || result->second < wait.at)
+    checker_.fail("Shared results", node, "a reader was given a result that no load after its call has had");
+}
+
+void LeaseChecker::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id,
+                              const gossip::LoadResult& result) {
+  std::erase_if(waits_[node], [&](const Wait& wait) { return wait.id == id; });
+  Leases& leases = leases_of(node, hash);
+  const auto holder = std::ranges::find(leases.holders, id, &Holder::id);
+  if (holder == leases.holders.end()) return;
+  if (result.is_answer()) {
+    Us& granted = leases.results[loaded_bytes(result.value)];
+    granted = std::max(granted, holder->since);
+  }
+  // A load that outlasts its lease runs beside the next one.
+  const bool is_in_time = world_.now() - holder->since < Us{load_wait - late_most};
+  if (result.kind != gossip::LoadResult::Kind::none && is_in_time) count_load(*holder, hash);
+  leases.holders.erase(holder);
+}
+
+/// Counts a load that ends now for the claims that have waited for it.
+void LeaseChecker::count_load(const Holder& holder, KeyHash hash) {
+  for (auto& [node, waits] : waits_) {
+    if (world_.region(node) != world_.region(holder.node)) continue;
+    for (Wait& wait : waits) {
+      if (wait.hash == hash && world_.now() - std::max(wait.at, holder.since) > Us{overlap_min}) ++wait.loads;
+    }
+  }
+}
+
+void LeaseChecker::stepped(NodeId node) {
+  if (waits_[node].empty()) return;
+  const Wait& first = waits_[node].front();
+  const Ms waited = world_.now_at(node).steady - first.since;
+  if (waited <= load_wait + late_most) return;
+  // Nobody waits in a node that stands still.
+  if (!world_.paused_since(node, first.at)) {
+    checker_.fail("Waits", node,
+                  "a reader has waited for another's load for " + std::to_string(waited.count()) + " ms");
+  }
+  waits_[node].pop_front();
+}
+
+void LeaseChecker::crashing(NodeId node) {
+  waits_.erase(node);
+  for (auto& [key, leases] : leases_)
+    std::erase_if(leases.holders, [&](const Holder& holder) { return holder.node == node; });
+}
+
+std::optional<std::size_t> LeaseChecker::membership(std::size_t region) {
+  std::optional<std::vector<Origin>> all;
+  std::size_t changes = 0;
+  for (const NodeId node : world_.members_up()) {
+    if (world_.region(node) != region) continue;
+    const auto is_deaf = [&](NodeId other) {
+      return world_.region(other) == region && world_.network().is_cut(node, other);
+    };
+    if (world_.paused(node) || world_.leaving(node) || std::ranges::any_of(world_.members_up(), is_deaf))
+      return std::nullopt;
+    auto members = world_.engine(node).owners();
+    if (members.empty() || (all && members != *all)) return std::nullopt;
+    all = std::move(members);
+    const gossip::EngineStats& stats = world_.engine(node).stats();
+    changes += stats.links_opened + stats.links_lost + 1'000'003 * world_.incarnations(node);
+  }
+  // A drain changes the owners, but no link.
+  return all ? std::optional{changes + 1'009 * all->size()} : std::nullopt;
+}
+
+}  // namespace geolru::sim
