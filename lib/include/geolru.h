@@ -259,7 +259,8 @@ typedef void (*geolru_reader)(void* context, const char* value, size_t value_siz
 GEOLRU_API geolru_status geolru_read(geolru_cache* cache, const char* key, size_t key_size,
                                      geolru_reader reader, void* context);
 
-/// Return GEOLRU_OK if this node has a value, or GEOLRU_MISS. They do not change the LRU order.
+/// Return GEOLRU_OK if this node has a value, or GEOLRU_MISS. They do not change the LRU order, unless a
+/// follower has to ask its member.
 GEOLRU_API geolru_status geolru_contains(const geolru_cache* cache, const char* key, size_t key_size);
 GEOLRU_API geolru_status geolru_ttl(const geolru_cache* cache, const char* key, size_t key_size,
                                     int64_t* out_ms);

@@ -307,11 +307,11 @@ class GEOLRU_API Cache {
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadCallback done,
                          SetOptions options = {});
 
-  /// Whether `get` would find a value. Does not touch the LRU order.
+  /// Whether `get` would find a value. Does not touch the LRU order, unless a follower has to ask its member.
   [[nodiscard]] bool contains(std::string_view key) const;
 
-  /// The remaining time to live of `key`, never more than it was set with; nullopt: a miss. Does not touch
-  /// the LRU order.
+  /// The remaining time to live of `key`, never more than it was set with; nullopt: a miss. Treats the
+  /// LRU order as `contains` does.
   [[nodiscard]] std::optional<std::chrono::milliseconds> ttl(std::string_view key) const;
 
   /// The next entries of this node whose keys begin with `prefix`: at most `count`, in no particular order.

@@ -113,8 +113,8 @@ struct Stats : Counters {
   std::chrono::milliseconds clock_offset{};
   /// This node is quarantined: its clock is off by more than `Options::max_drift` / 2 from the median of all.
   /// Until the clock is correct, the node serves and receives, but sends no write. Then it sends the writes
-  /// that it held back. If they are stamped more than `max_drift` ahead, the node restarts empty instead, and
-  /// they are lost.
+  /// that it held back. If they are stamped more than 10 s ahead, the node restarts empty instead, and they
+  /// are lost.
   bool clock_is_wrong = false;
   /// Linked nodes whose wall times certainly differ from this node's by more than `Options::max_drift`.
   std::size_t clocks_apart = 0;
