@@ -24,7 +24,7 @@ constexpr crdt::Ms coarse_lag_max{50};
 
 [[gnu::noinline]] const crdt::Block* Cache::Impl::check_expiry(const crdt::Block& hit) {
   if (!hit.is_hash() && hit.fresh_until() > clock.now()) return &hit;
-  counts.revoke_hit();
+  loads.revoke_hit();
   return nullptr;
 }
 
@@ -41,7 +41,7 @@ std::optional<Value> Cache::Impl::find(std::string_view key, std::optional<Refre
   const crdt::Block* block = find_block(reading, key);
   if (block == nullptr) return std::nullopt;
   if (block->has_attributes() && due != nullptr) [[unlikely]] {
-    if (auto attempt = try_refresh(*block)) due->emplace(*std::move(attempt));
+    if (auto attempt = loads.try_refresh(*block)) due->emplace(*std::move(attempt));
   }
   return std::optional<Value>{std::in_place, *block, block->value()};
 }
@@ -89,18 +89,18 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
 
 [[gnu::noinline]] void Cache::Impl::refresh_if_due(const crdt::Block& hit) {
   if (!default_loader) return;
-  if (auto attempt = try_refresh(hit)) async.refresh(*std::move(attempt), default_loader);
+  if (auto attempt = loads.try_refresh(hit)) async.refresh(*std::move(attempt), default_loader);
 }
 
 [[gnu::noinline]] void Cache::Impl::verify_if_due(std::string_view key) {
-  if (auto attempt = try_verify(key, policy.verify_share()))
+  if (auto attempt = loads.try_verify(key, policy.verify_share()))
     async.refresh(*std::move(attempt), default_loader);
 }
 
 [[gnu::noinline]] void Cache::Impl::note_if_verified(std::string_view key, const SetOptions& options,
                                                      std::optional<Refreshes::Attempt>& due) {
   if (due) return;
-  if (auto attempt = try_verify(key, policy.verify_share_of(options))) due.emplace(*std::move(attempt));
+  if (auto attempt = loads.try_verify(key, policy.verify_share_of(options))) due.emplace(*std::move(attempt));
 }
 
 [[gnu::noinline]] std::optional<Value> Cache::Impl::get_missed(std::string_view key) {
@@ -235,12 +235,12 @@ std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_v
   const double verify_share = cache.policy.verify_share_of(options);
   std::vector<DueHit> due;
   const auto note_if_due = [&](const Miss& place, const crdt::Block& hit) {
-    if (auto attempt = cache.try_refresh(hit)) due.push_back({place, *std::move(attempt)});
+    if (auto attempt = cache.loads.try_refresh(hit)) due.push_back({place, *std::move(attempt)});
   };
   auto values = rejected.empty() ? cache.find_many(keys, hits, note_if_due)
                                  : std::vector<std::optional<Value>>(keys.size());
   for (std::size_t i = 0; i < keys.size() && verify_share != 0 && rejected.empty(); ++i) {
-    if (auto attempt = cache.try_verify(keys[i], verify_share))
+    if (auto attempt = cache.loads.try_verify(keys[i], verify_share))
       due.push_back({{keys[i], &values[i]}, *std::move(attempt)});
   }
   load_many_blocking(cache, misses_among(keys, values, {.reach = options.reach}, rejected), std::move(due),
@@ -248,6 +248,6 @@ std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_v
   return values;
 }
 
-void Cache::note_decode_miss(bool was_hit) { impl().counts.note_decode_miss(was_hit); }
+void Cache::note_decode_miss(bool was_hit) { impl().loads.note_decode_miss(was_hit); }
 
 }  // namespace geolru

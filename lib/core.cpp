@@ -21,28 +21,24 @@ Core::Core(const Options& options, const crdt::StoreOptions& store_options, crdt
     : store{store_options, origin},
       port{its_port},
       policy{options, store, seed,
-             [this](crdt::Ms ttl) {
-               counts.count(&LoadCounters::ttls_cut);
-               failure_log.note_ttl_cut(ttl, store.options().max_ttl);
-             }},
+             [this](crdt::Ms ttl) { loads.note_ttl_cut(ttl, store.options().max_ttl); }},
       region{options.region},
       zone{text::trim(options.zone)},
       replicated{store_options.replicated},
       confirms_writes{replicated && options.confirm_writes},
-      always_claims{options.serve_followers || options.copies > 1},
       defaults{.timeout = gossip::call_timeout(options.fetch_timeout),
                .reach = static_cast<gossip::Reach>(options.reach),
                .confirms = options.confirm_writes},
-      load_wait{options.load_wait},
       peers_timeout{replicated ? options.fetch_timeout : crdt::Ms::zero()},
       // A follower's member times out first.
       fetch_timeout{options.follow ? 2 * crdt::limits::fetch_timeout_max : peers_timeout},
+      loads{options, store, port, policy, closed_},
       follower_{options.follow ? make_follower_role(*this) : nullptr},
       role_{follower_ ? follower_.get() : member_.get()} {}
 
 void Core::answer(const gossip::Output& output) {
   if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) fetches.answer(ended->id, *ended);
-  if (const auto* claimed = std::get_if<gossip::Claimed>(&output)) claims.answer(claimed->id, *claimed);
+  if (const auto* claimed = std::get_if<gossip::Claimed>(&output)) loads.on_claimed(*claimed);
   if (const auto* decision = std::get_if<gossip::Decision>(&output))
     decisions.answer(decision->id, *decision);
   if (const auto* result = std::get_if<gossip::Confirmed>(&output)) confirmations.answer(result->id, *result);
@@ -55,23 +51,23 @@ void Core::close_calls() {
   closed_.store(true, std::memory_order_release);
   role_.store(member_.get(), std::memory_order_release);
   fetches.end_all();
-  claims.end_all();
+  loads.end_claims();
   decisions.end_all();
   confirmations.end_all();
 }
 
-gossip::FetchRequest Core::fetch_request(const Miss& miss, bool loads) {
+gossip::FetchRequest Core::fetch_request(const Miss& miss, bool will_load) {
   using enum gossip::FetchPurpose;
   return {.hash = store.hash(miss.key),
           .id = next_id<gossip::FetchId>(),
           .reach = miss.options.reach ? static_cast<gossip::Reach>(*miss.options.reach) : defaults.reach,
-          .purpose = loads                   ? load
+          .purpose = will_load               ? load
                      : miss.options.rewrites ? rewrite
                                              : fetch,
-          .load_time = load_time.average(),
+          .load_time = loads.average_time(),
           .kind = gossip::kind_of_key(miss.key),
           .is_look = miss.is_look,
-          .expects_confirmed = !loads && expects_confirmed(miss)};
+          .expects_confirmed = !will_load && expects_confirmed(miss)};
 }
 
 bool Core::expects_confirmed(const Miss& miss) const {
@@ -86,22 +82,6 @@ bool Core::knows_absent(const Miss& miss) {
   };
   port.with_engine(std::cref(ask));
   return is_absent;
-}
-
-std::optional<Refreshes::Attempt> Core::try_verify(std::string_view key, double share,
-                                                   const crdt::Block* found) {
-  if (share == 0 || is_closed()) return std::nullopt;
-  const std::optional<Verifications::Check> check = verifications.try_begin(key, share, found);
-  if (!check) return std::nullopt;
-  return refreshes.begin_verification(*check->entry, check->round, found != nullptr);
-}
-
-std::optional<Refreshes::Attempt> Core::try_renew(std::string_view key, const crdt::Block* found,
-                                                  const SetOptions& options) {
-  if (found == nullptr || !found->has_key(key))
-    return std::nullopt;  // A result that was not stored has no key.
-  if (auto attempt = try_refresh(*found, true)) return attempt;
-  return try_verify(key, policy.verify_share_of(options), found);
 }
 
 gossip::CallRequest Core::set_request(std::string_view key, std::string_view value,

@@ -12,13 +12,9 @@
 #include "lib/async/turns.hpp"
 #include "lib/async/waits.hpp"
 #include "lib/config/entry_policy.hpp"
-#include "lib/load/failure_log.hpp"
 #include "lib/load/fetch_rate_limiter.hpp"
-#include "lib/load/flights.hpp"
 #include "lib/load/held_values.hpp"
-#include "lib/load/load_counts.hpp"
-#include "lib/load/refreshes.hpp"
-#include "lib/load/timing.hpp"
+#include "lib/load/loads.hpp"
 #include "lib/role/role.hpp"
 #include "lib/write_throttle.hpp"
 
@@ -74,8 +70,8 @@ class Core {
     return Id{++last_id_};
   }
 
-  /// Returns a request with a new id. `loads` is true if the caller runs a loader unless the value is found.
-  [[nodiscard]] gossip::FetchRequest fetch_request(const Miss& miss, bool loads);
+  /// Returns a request with a new id. `will_load` is true if the caller runs a loader unless the value is found.
+  [[nodiscard]] gossip::FetchRequest fetch_request(const Miss& miss, bool will_load);
   /// Returns true if the caller relies only on confirmed writes, which have reached this node already.
   [[nodiscard]] bool expects_confirmed(const Miss& miss) const;
   /// Returns true if an ordinary fetch need not wait for the network thread, which would only answer "absent".
@@ -84,16 +80,6 @@ class Core {
   void note_wait(std::chrono::microseconds since) {
     waited_us += static_cast<std::uint64_t>((port.uptime() - since).count());
   }
-  /// Takes a hit, or the entry that a miss has found. Returns an attempt if the caller should refresh it.
-  [[nodiscard]] std::optional<Refreshes::Attempt> try_refresh(const crdt::Block& hit, bool is_found = false) {
-    return is_closed() ? std::nullopt : refreshes.try_begin(hit, is_found);
-  }
-  /// Called after a read of `key`. Returns an attempt to verify its entry, which may be a negative one.
-  [[nodiscard]] std::optional<Refreshes::Attempt> try_verify(std::string_view key, double share,
-                                                             const crdt::Block* found = nullptr);
-  /// Treats what a miss has found like a hit, since this node may never read it again. `found` may be null.
-  [[nodiscard]] std::optional<Refreshes::Attempt> try_renew(std::string_view key, const crdt::Block* found,
-                                                            const SetOptions& options);
 
   /// Takes checked arguments.
   [[nodiscard]] gossip::CallRequest set_request(std::string_view key, std::string_view value,
@@ -114,24 +100,16 @@ class Core {
   const HomeProcess home;
   const std::string region, zone;
   const bool replicated, confirms_writes;
-  /// Loads need a lease even while this node owns every key, because followers or other owners may load too.
-  const bool always_claims;
   /// The defaults of atomic calls. Their `reach` is that of fetches too.
   const gossip::CallTerms defaults;
   /// `peers_timeout` limits a member's fetch, and `fetch_timeout` the caller's wait for it. Zero means none.
-  const crdt::Ms load_wait, peers_timeout, fetch_timeout;
+  const crdt::Ms peers_timeout, fetch_timeout;
 
-  Flights flights{store, port};
-  Refreshes refreshes{store, port};
-  Verifications verifications{store, port};
-  FailureLog failure_log{port};
-  LoadCounts counts;
-  LoadTime load_time;
+  Loads loads;
   FetchRateLimiter background_fetches;
   std::atomic<std::uint64_t> waited_us{0};
   Turns decision_turns{async_decisions_max};
   Waits<gossip::FetchId, gossip::FetchEnded> fetches;
-  Waits<gossip::ClaimId, gossip::Claimed> claims;
   Waits<gossip::CallId, gossip::Decision> decisions;
   Waits<gossip::CallId, gossip::Confirmed> confirmations;
 

@@ -35,6 +35,7 @@ lib_sources = files(
   'load/flights.cpp',
   'load/follower_load.cpp',
   'load/key_load.cpp',
+  'load/loads.cpp',
   'load/member_load.cpp',
   'load/refreshes.cpp',
   'load/verifications.cpp',

@@ -53,8 +53,8 @@ class AsyncCalls {
 
   /// Ends the calls that are under way, and waits for their callbacks. Later calls throw std::logic_error.
   void stop() {
-    core_.failure_log.mute();  // The loads that end now need no warning.
-    callbacks_->stop();        // First, because a refresh may be waiting for an asynchronous load.
+    core_.loads.mute_failures();  // The loads that end now need no warning.
+    callbacks_->stop();           // First, because a refresh may be waiting for an asynchronous load.
     refreshers_->stop();
   }
 

@@ -45,7 +45,7 @@ Poll BatchLoad::advance(Flights::Sharing sharing) {
 void BatchLoad::begin_loads() {
   for (const Miss& miss : misses_) {
     if (!*miss.block) loads_.push_back(core_.role().load(miss, options_, waker_));
-    if (auto attempt = core_.try_renew(miss.key, miss.block->get(), options_))
+    if (auto attempt = core_.loads.try_renew(miss.key, miss.block->get(), options_))
       due_.push_back({miss, *std::move(attempt)});
   }
   for (DueHit& hit : due_)

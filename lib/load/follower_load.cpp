@@ -77,7 +77,7 @@ gossip::LoadResult FollowerLoad::store_result(const EntryTerms& terms, bool ends
   if (ends_value) to_store_.action = Action::erase;
   source_ = source_time();
   is_source_reported_ = loaded_ && loaded_->as_of;
-  if (loaded_ && !grant_) core_.counts.count(&LoadCounters::loads_not_stored);
+  if (loaded_ && !grant_) loads_.counts_.count(&LoadCounters::loads_not_stored);
   return loaded_ ? gossip::LoadResult::of(loaded_->value)
                  : gossip::LoadResult{gossip::LoadResult::Kind::nothing};
 }

@@ -50,7 +50,7 @@ Poll MemberLoad::ask(bool may_share) {
     fetching_.reset();
   }
   // The load begins anew, so that writes during the wait for other nodes do not void it.
-  if (leads() && (*miss_.value || !core_.flights.restart(miss_, seat_))) complete();
+  if (leads() && (*miss_.value || !loads_.flights_.restart(miss_, seat_))) complete();
   return finished;
 }
 
@@ -59,7 +59,7 @@ void MemberLoad::claim_lease() {
   step_began_ = core_.port.uptime();
   is_lease_taken_ = false;
   const auto id = core_.next_id<gossip::ClaimId>();
-  claim_wait_.emplace(core_.claims, id, waker_);
+  claim_wait_.emplace(loads_.claims_, id, waker_);
   core_.port.claim(core_.store.hash(miss_.key), id);
   claim_ = id;
 }
@@ -72,7 +72,7 @@ Poll MemberLoad::await_lease(std::optional<gossip::Claimed>& answer) {
     answer.reset();
   }
   // The engine answers within `load_wait`, unless the loop thread is held up.
-  const gossip::SteadyMs give_up_at = claimed_at_ + core_.load_wait + core_.fetch_timeout;
+  const gossip::SteadyMs give_up_at = claimed_at_ + loads_.wait_max_ + core_.fetch_timeout;
   if (!answer && core_.may_ask() && core_.port.steady() < give_up_at) return give_up_at;
   claim_wait_.reset();
   core_.note_wait(step_began_);
@@ -93,9 +93,9 @@ void MemberLoad::on_claimed(const gossip::Claimed& claimed) {
   // The fetch of the previous loader found no fresh value, but this node may need a stale one.
   if (claimed.was_fetched && core_.policy.stale_period_of(options_) == crdt::Ms::zero()) return;
   // `load_wait` limits the wait for the lease and the fetch together.
-  const bool is_limited = core_.load_wait != crdt::Ms::zero();
+  const bool is_limited = loads_.wait_max_ != crdt::Ms::zero();
   fetching_.emplace(core_, std::span{&miss_, 1}, Fetching::Then::loads, waker_,
-                    is_limited ? claimed_at_ + core_.load_wait : no_deadline);
+                    is_limited ? claimed_at_ + loads_.wait_max_ : no_deadline);
 }
 
 void MemberLoad::end_permission(const gossip::LoadResult& result) noexcept {
@@ -120,7 +120,7 @@ gossip::LoadResult MemberLoad::store_result(const EntryTerms& terms, bool ends_v
   if (loaded_) {
     if (crdt::BlockRef block = loaded_->store ? write(loaded_->value, terms) : crdt::BlockRef{})
       return {gossip::LoadResult::Kind::value, std::move(block)};
-    core_.counts.count(&LoadCounters::loads_not_stored);
+    loads_.counts_.count(&LoadCounters::loads_not_stored);
     return gossip::LoadResult::of(loaded_->value);
   }
   if (terms.ttl != crdt::Ms::zero()) static_cast<void>(write({}, terms));

@@ -19,7 +19,7 @@ class MemberLoad final : public KeyLoad {
   [[nodiscard]] bool is_judged_by_member() const override { return false; }
   void erase_key() override { core_.on_write(core_.store.erase(miss_.key, core_.port.wall())); }
 
-  [[nodiscard]] bool uses_leases() const { return core_.store.shares_keys() || core_.always_claims; }
+  [[nodiscard]] bool uses_leases() const { return core_.store.shares_keys() || loads_.always_claims_; }
   void claim_lease();
   [[nodiscard]] Poll await_lease(std::optional<gossip::Claimed>& answer);
   void on_claimed(const gossip::Claimed& claimed);
@@ -28,7 +28,7 @@ class MemberLoad final : public KeyLoad {
   std::optional<gossip::ClaimId> claim_;  // Set while the call holds or awaits the lease.
   gossip::SteadyMs claimed_at_{};
   bool is_lease_taken_ = false;  // The owner has said that another node holds the lease.
-  std::optional<decltype(Core::claims)::Wait> claim_wait_;
+  std::optional<decltype(Loads::claims_)::Wait> claim_wait_;
   std::optional<Fetching> fetching_;
 };
 

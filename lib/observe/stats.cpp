@@ -89,7 +89,7 @@ Health Cache::health() const {
   Health health{.ready = true, .caught_up = true, .warm = true};
   if (impl().replicated && !impl().is_closed())
     impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
-  if (impl().failure_log.is_source_behind())
+  if (impl().loads.is_source_behind())
     health.problems.push_back({"source_behind",
                                "a loader's as_of is more than 5 s old, so its values may not be "
                                "stored; check the database's replica and its heartbeat"});
@@ -107,7 +107,7 @@ Stats Cache::stats() const {
   geolru::add(stats, impl().store.stats(), impl().clock.now());
   stats.kept_percent = impl().store.kept_percent();
   stats.writes_delayed = impl().throttle.delayed();
-  impl().counts.add_to(stats);
+  impl().loads.add_to(stats);
   stats.fetch_wait_us = impl().waited_us;
   static_cast<TlsCounters&>(stats) = impl().loop.tls_stats();
   impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {

@@ -41,10 +41,10 @@ class RunningLoad {
       const crdt::BlockRef hit = call_.is_forced ? crdt::BlockRef{} : world_.look_up_entry(node_, key);
       hits_.push_back(bool{hit});
       hit ? miss.fill(*hit) : misses.push_back(miss);
-      if (auto refresh = hit ? process_.try_refresh(*hit) : std::nullopt) {
+      if (auto refresh = hit ? process_.loads.try_refresh(*hit) : std::nullopt) {
         due.push_back({miss, *std::move(refresh)});
-      } else if (auto check =
-                     process_.try_verify(key, call_.is_forced ? 0 : call_.options.verify_share.value_or(0))) {
+      } else if (auto check = process_.loads.try_verify(
+                     key, call_.is_forced ? 0 : call_.options.verify_share.value_or(0))) {
         due.push_back({miss, *std::move(check)});
       }
     }

@@ -160,7 +160,7 @@ void World::crash(NodeId id, bool peers_learn) {
   Node& node = *nodes_[id];
   add_counters(retired_, node.engine->stats());
   add_counters(retired_stores_, node.process->store.stats());
-  node.process->counts.add_to(retired_loads_);
+  node.process->loads.add_to(retired_loads_);
   node.process->stop();
   node.engine.reset();
   node.loads.clear();
@@ -364,7 +364,7 @@ Hlc World::highest_gc_horizon() {
 Counters World::total_load_counts() const {
   Counters sum = retired_loads_;
   for (const auto& node : nodes_) {
-    if (node->process) node->process->counts.add_to(sum);
+    if (node->process) node->process->loads.add_to(sum);
   }
   return sum;
 }
