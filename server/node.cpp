@@ -54,4 +54,13 @@ Session* Node::find_session(ClientId id) const {
   return found == sessions.end() ? nullptr : found->second;
 }
 
+Caller* Node::find_caller(ClientId id) const { return find_session(id); }
+
+std::vector<Caller*> Node::callers() const {
+  std::vector<Caller*> all;
+  all.reserve(sessions.size());
+  for (const auto& [id, session] : sessions) all.push_back(session);
+  return all;
+}
+
 }  // namespace geolru::server

@@ -28,6 +28,7 @@
 
 namespace geolru::server {
 
+class Caller;
 class Session;
 using Values = std::vector<std::optional<Value>>;
 
@@ -82,6 +83,10 @@ struct Node {
 
   /// Returns null if the client has gone.
   [[nodiscard]] Session* find_session(ClientId id) const;
+  /// Like find_session(), for commands.
+  [[nodiscard]] Caller* find_caller(ClientId id) const;
+  /// Returns all clients, in the order of their ids.
+  [[nodiscard]] std::vector<Caller*> callers() const;
 
   /// Resumes a blocked client. Does nothing if the client has disconnected.
   void resume(ClientId id) const;

@@ -9,35 +9,35 @@
 namespace geolru::server {
 namespace {
 
-std::string client_flags(const Session& session) {
+std::string client_flags(const Caller& caller) {
   std::string flags;
-  if (session.client.is_subscribed()) flags += 'P';
-  if (session.transaction) flags += 'x';
-  if (session.is_waiting()) flags += 'b';
-  if (session.client.tracking != TrackingMode::off) flags += 't';
-  if (session.client.tracking == TrackingMode::broadcast) flags += 'B';
+  if (caller.client.is_subscribed()) flags += 'P';
+  if (caller.transaction) flags += 'x';
+  if (caller.is_waiting()) flags += 'b';
+  if (caller.client.tracking != TrackingMode::off) flags += 't';
+  if (caller.client.tracking == TrackingMode::broadcast) flags += 'B';
   return flags.empty() ? "N" : flags;
 }
 
 /// A session outlives its connection until its work is done.
-bool is_connected(const Session& session) { return session.transport().info().descriptor >= 0; }
+bool is_connected(const Caller& caller) { return caller.transport().info().descriptor >= 0; }
 
 /// Returns a line of CLIENT LIST. It has the fields that clients parse, also where they are always zero.
-std::string describe_client(const Node& node, const Session& session) {
-  const Client& client = session.client;
-  const Transport::Info link = session.transport().info();
+std::string describe_client(const Node& node, const Caller& caller) {
+  const Client& client = caller.client;
+  const Transport::Info link = caller.transport().info();
   const auto seconds_since = [&](Ms then) { return (node.now - then) / std::chrono::seconds{1}; };
   std::ostringstream line;
   line << "id=" << client.id << " addr=" << link.peer << " laddr=" << link.local << " fd=" << link.descriptor
        << " name=" << client.name << " age=" << seconds_since(client.connected_at)
-       << " idle=" << seconds_since(client.active_at) << " flags=" << client_flags(session)
+       << " idle=" << seconds_since(client.active_at) << " flags=" << client_flags(caller)
        << " db=" << client.database << " sub=" << client.channels.size() << " psub=" << client.patterns.size()
        << " ssub=0"
-       << " multi=" << (session.transaction ? std::to_string(session.transaction->count) : "-1")
+       << " multi=" << (caller.transaction ? std::to_string(caller.transaction->count) : "-1")
        << " qbuf=" << link.input_bytes << " qbuf-free=0 argv-mem=0"
-       << " multi-mem=" << (session.transaction ? session.transaction->requests.size() : 0) << " obl=0 oll=0"
+       << " multi-mem=" << (caller.transaction ? caller.transaction->requests.size() : 0) << " obl=0 oll=0"
        << " omem=" << link.output_bytes
-       << " tot-mem=" << link.input_bytes + link.output_bytes + session.held_bytes()
+       << " tot-mem=" << link.input_bytes + link.output_bytes + caller.held_bytes()
        << " events=r cmd=" << client.last_command << " user=default"
        << " redir=" << (client.tracking == TrackingMode::off ? "-1" : std::to_string(client.redirect))
        << " resp=" << static_cast<int>(client.protocol) << " lib-name=" << client.library_name
@@ -54,18 +54,18 @@ void client_list(Call& call) {
     for (const std::string_view word : words.subspan(3))
       ids.push_back(static_cast<ClientId>(checked_integer(word, "ERR Invalid client ID")));
     std::ranges::sort(ids);
-    for (const auto& [id, session] : call.node.sessions)
-      if (std::ranges::binary_search(ids, id) && is_connected(*session))
-        lines += describe_client(call.node, *session);
+    for (const Caller* caller : call.node.callers())
+      if (std::ranges::binary_search(ids, caller->client.id) && is_connected(*caller))
+        lines += describe_client(call.node, *caller);
     return call.reply.text(lines);
   }
   if (words.size() != 2 && !(words.size() == 4 && is_word(words[2], "type")))
     throw CommandError{syntax_error};
   const std::string kind = words.size() == 4 ? to_lower(words[3]) : "";
   if (words.size() == 2 || kind == "normal" || kind == "pubsub") {
-    for (const auto& [id, session] : call.node.sessions)
-      if (is_connected(*session) && (kind.empty() || session->client.is_subscribed() == (kind == "pubsub")))
-        lines += describe_client(call.node, *session);
+    for (const Caller* caller : call.node.callers())
+      if (is_connected(*caller) && (kind.empty() || caller->client.is_subscribed() == (kind == "pubsub")))
+        lines += describe_client(call.node, *caller);
   } else if (kind != "master" && kind != "replica" && kind != "slave") {
     throw CommandError{"ERR Unknown client type '" + excerpt(words[3]) + "'"};
   }
@@ -95,17 +95,18 @@ void client_kill(Call& call) {
   if (id == 0 && address == nullptr)
     throw CommandError{"ERR syntax error; geolru-server selects clients by ID or ADDR"};
   std::size_t killed = 0;
-  for (const auto& [each, session] : call.node.sessions) {
+  for (Caller* const caller : call.node.callers()) {
+    const ClientId each = caller->client.id;
     if ((id != 0 && each != static_cast<ClientId>(id)) || (skips_caller && each == call.client.id) ||
-        (address != nullptr && session->transport().info().peer != *address) || !is_connected(*session))
+        (address != nullptr && caller->transport().info().peer != *address) || !is_connected(*caller))
       continue;
     ++killed;
     // The caller's own connection closes only once this reply is on its way.
     if (each != call.client.id) {
-      session->disconnect();
+      caller->disconnect();
     } else {
       call.node.mailbox.post([&node = call.node, own = call.client.id] {
-        if (Session* const caller = node.find_session(own)) caller->disconnect();
+        if (Caller* const caller = node.find_caller(own)) caller->disconnect();
       });
     }
   }
@@ -163,7 +164,7 @@ TrackingRequest parse_tracking(const Call& call) {
       if (request.redirect != 0)
         throw CommandError{"ERR A client can only redirect to a single other client"};
       request.redirect = static_cast<ClientId>(call.integer(++i));
-      if (call.node.find_session(request.redirect) == nullptr)
+      if (call.node.find_caller(request.redirect) == nullptr)
         throw CommandError{"ERR The client ID you want redirect to does not exist"};
     } else {
       throw CommandError{syntax_error};
@@ -215,7 +216,7 @@ void client_tracking(Call& call) {
   Client& client = call.client;
   TrackingRequest request = parse_tracking(call);
   if (is_word(call.arguments[2], "off")) {
-    call.session.stop_tracking();
+    call.caller.stop_tracking();
     return call.reply.ok();
   }
   if (!is_word(call.arguments[2], "on")) throw CommandError{syntax_error};
@@ -256,7 +257,7 @@ std::span<const Command> client_commands() {
       {"client", -2},
       {"client|help", 2, list_subcommands},
       {"client|id", 2, [](Call& call) { call.reply.integer(call.client.id); }},
-      {"client|info", 2, [](Call& call) { call.reply.text(describe_client(call.node, call.session)); }},
+      {"client|info", 2, [](Call& call) { call.reply.text(describe_client(call.node, call.caller)); }},
       {"client|kill", -3, client_kill},
       {"client|list", -2, client_list},
       {"client|setname", 3, client_setname},

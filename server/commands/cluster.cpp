@@ -37,7 +37,7 @@ struct RegionWait {
   static constexpr Ms step_max{1'000};
 
   Node& node;
-  Session& session;
+  Caller& caller;
   std::size_t regions = 0;
   Steady::time_point deadline, spare_deadline;
 
@@ -50,25 +50,25 @@ struct RegionWait {
     };
     if (Steady::now() >= spare_deadline || std::ranges::none_of(node.cache.members(), is_neighbour))
       return std::nullopt;
-    return first_lacking(node.cache, session.client.writes, {.neighbours = 1});
+    return first_lacking(node.cache, caller.client.writes, {.neighbours = 1});
   }
 
   void step(Reply& reply, unsigned hasty_steps = 0) const {
     // A step is hasty if its wait takes less than half of `step_max`. The limit on consecutive hasty steps
     // prevents a busy loop, because a closed or overloaded cache ends every wait at once.
     constexpr unsigned hasty_steps_max = 200;
-    const WriteSet& writes = session.client.writes;
+    const WriteSet& writes = caller.client.writes;
     const std::optional<WriteToken> unsafe = write_without_spare();
     const std::size_t reached = regions_with(node.cache, writes, node.settings.cache.region);
     const Steady::time_point now = Steady::now();
-    if (now >= deadline || session.has_input_ended() || (reached >= regions && !unsafe) ||
+    if (now >= deadline || caller.has_input_ended() || (reached >= regions && !unsafe) ||
         hasty_steps == hasty_steps_max)
       return reply.integer(reached);
     const WaitFor wanted = unsafe ? WaitFor{.neighbours = 1} : WaitFor{.regions = regions};
     const WriteToken write =
         unsafe ? *unsafe : first_lacking(node.cache, writes, wanted).value_or(WriteToken{});
     const Ms timeout = std::min(std::chrono::ceil<Ms>((unsafe ? spare_deadline : deadline) - now), step_max);
-    session.reply_later<bool>(
+    caller.reply_later<bool>(
         [&](auto done) { node.cache.wait_async(write, wanted, timeout, std::move(done)); },
         [*this, now, hasty_steps](bool, Reply& late) {
           step(late, Steady::now() - now < step_max / 2 ? hasty_steps + 1 : 0);
@@ -86,10 +86,10 @@ void wait_for_regions(Call& call) {
   call.client.has_waited = true;
   constexpr Ms forever = std::chrono::hours{24 * 365};
   Ms timeout = given == Ms::zero() ? forever : std::min(given, forever);
-  if (wanted == 0 || call.session.is_executing_transaction()) timeout = Ms::zero();
+  if (wanted == 0 || call.caller.is_executing_transaction()) timeout = Ms::zero();
   const Steady::time_point now = Steady::now();
   const Ms spare_timeout = std::min(timeout, call.node.settings.cache.fetch_timeout);
-  RegionWait{call.node, call.session, wanted, now + timeout, now + spare_timeout}.step(call.reply);
+  RegionWait{call.node, call.caller, wanted, now + timeout, now + spare_timeout}.step(call.reply);
 }
 
 /// Only this command has the workers' URL, because the HTTP port has no password.
@@ -190,7 +190,7 @@ void count_in_window(Call& call) {
   AtomicOptions options = call.node.keyspace.atomic_options();
   options.has_fetched = false;
   using Counted = std::pair<std::optional<std::int64_t>, Decided>;
-  call.session.reply_later<Counted>(
+  call.caller.reply_later<Counted>(
       [&](auto done) {
         auto report = [then = std::move(done)](std::optional<std::int64_t> sum, const Decided& decided) {
           then({sum, decided});

@@ -75,7 +75,7 @@ void hello(Call& call) {
         "<user> <pass> option can be used to authenticate the client and select the RESP protocol version at "
         "the same time"};
   if (name) client.name = *name;
-  if (protocol == Protocol::resp2 && client.redirect == 0) call.session.stop_tracking();
+  if (protocol == Protocol::resp2 && client.redirect == 0) call.caller.stop_tracking();
   client.protocol = protocol;
 
   Reply reply{call.out, protocol};
@@ -98,13 +98,13 @@ void ping(Call& call) {
 }
 
 void quit(Call& call) {
-  call.session.end();
+  call.caller.end();
   call.reply.ok();
 }
 
 void reset(Call& call) {
-  call.session.transaction.reset();
-  call.session.stop_tracking();
+  call.caller.transaction.reset();
+  call.caller.stop_tracking();
   call.client.protocol = Protocol::resp2;
   call.client.channels.clear();
   call.client.patterns.clear();
@@ -122,25 +122,25 @@ void select_database(Call& call) {
 }
 
 void multi(Call& call) {
-  if (call.session.transaction) throw CommandError{"ERR MULTI calls can not be nested"};
-  call.session.transaction.emplace();
+  if (call.caller.transaction) throw CommandError{"ERR MULTI calls can not be nested"};
+  call.caller.transaction.emplace();
   call.reply.ok();
 }
 
 void exec(Call& call) {
-  std::optional<Transaction>& transaction = call.session.transaction;
+  std::optional<Transaction>& transaction = call.caller.transaction;
   if (!transaction) throw CommandError{"ERR EXEC without MULTI"};
   if (transaction->has_failed) {
     transaction.reset();
     throw CommandError{"EXECABORT Transaction discarded because of previous errors."};
   }
   call.reply.array(transaction->count);  // The queued commands supply the elements.
-  call.session.execute_transaction();
+  call.caller.execute_transaction();
 }
 
 void discard(Call& call) {
-  if (!call.session.transaction) throw CommandError{"ERR DISCARD without MULTI"};
-  call.session.transaction.reset();
+  if (!call.caller.transaction) throw CommandError{"ERR DISCARD without MULTI"};
+  call.caller.transaction.reset();
   call.reply.ok();
 }
 

@@ -70,9 +70,7 @@ void add_process(InfoText& info, const Node& node, const Stats& stats) {
   if (info.section("Clients")) {
     info.field("connected_clients", node.sessions.size());
     info.field("maxclients", node.settings.max_clients);
-    info.field("blocked_clients", std::ranges::count_if(node.sessions, [](const auto& each) {
-                 return each.second->is_blocked();
-               }));
+    info.field("blocked_clients", std::ranges::count_if(node.callers(), &Caller::is_blocked));
     info.field("tracking_clients", node.tracking.client_count());
   }
   if (info.section("Memory")) {

@@ -4,7 +4,6 @@
 
 #include "server/commands/table.hpp"
 #include "server/keys/databases.hpp"
-#include "server/session/session.hpp"
 
 namespace geolru::server {
 namespace {
@@ -179,7 +178,7 @@ void flush(Call& call, std::string_view name, unsigned database) {
   call.node.keyspace.flush(call.client, database);
   const Client& client = call.client;
   call.node.flush_log.add(std::string{name} + " by client " + std::to_string(client.id) + " (" +
-                          call.session.transport().info().peer +
+                          call.caller.transport().info().peer +
                           (client.name.empty() ? "" : ", " + in_quotes(client.name)) + ") empties " +
                           (database == 0 ? "all databases" : "database " + std::to_string(database)) +
                           " in every region");

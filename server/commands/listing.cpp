@@ -68,7 +68,7 @@ class KeyFilter {
 void keys(Call& call) {
   const KeyFilter filter{call, call.arguments[1]};
   const std::size_t bytes_max = call.node.settings.max_buffer_bytes;
-  call.session.start_job([filter, bytes_max](const std::stop_token& stop, Reply& reply) {
+  call.caller.start_job([filter, bytes_max](const std::stop_token& stop, Reply& reply) {
     constexpr std::size_t framing_bytes = 10;
     std::set<std::string> names;
     std::size_t bytes = 0;
@@ -82,7 +82,7 @@ void keys(Call& call) {
 }
 
 void dbsize(Call& call) {
-  call.session.start_job([filter = KeyFilter{call, "*"}](const std::stop_token& stop, Reply& reply) {
+  call.caller.start_job([filter = KeyFilter{call, "*"}](const std::stop_token& stop, Reply& reply) {
     std::size_t count = 0;
     for (Cursor cursor; !cursor.done() && !stop.stop_requested();)
       count += filter.step(cursor, job_step_keys).size();
@@ -93,7 +93,7 @@ void dbsize(Call& call) {
 /// Picks one of the keys that follow a random position of a scan.
 void randomkey(Call& call) {
   const KeyFilter filter{call, "*"};
-  call.session.start_job([filter, chance = call.node.random()](const std::stop_token& stop, Reply& reply) {
+  call.caller.start_job([filter, chance = call.node.random()](const std::stop_token& stop, Reply& reply) {
     Names names;
     // Positions are below 2^53, but a small cache uses only the lower ones.
     for (const std::uint64_t start :
@@ -119,7 +119,7 @@ void scan(Call& call) {
     reply.bulk(std::to_string(scans.suspend(std::move(state), cursor)));
     reply.bulks(names);
   };
-  begun.asks_peers() ? call.session.start_job(std::move(step)) : step({}, call.reply);
+  begun.asks_peers() ? call.caller.start_job(std::move(step)) : step({}, call.reply);
 }
 
 }  // namespace

@@ -31,7 +31,7 @@ class ScriptCommands {
       const Command& command = allowed_command(words);
       command.keys.for_each(words, [&](std::string_view key) { add_key(command, key); });
       const std::vector<std::string_view> keys{keys_.begin(), keys_.end()};
-      Call call{script_.node, script_.session,       script_.client, command, words, keys, script_.drafts,
+      Call call{script_.node, script_.caller,        script_.client, command, words, keys, script_.drafts,
                 out,          {out, Protocol::resp2}};
       call.is_scripted = true;
       command.handler(call);

@@ -17,17 +17,17 @@ void require_group(const Call& call) {
 /// Closes the connection while the server cannot or should not serve keys, so that the client asks the next server.
 template <void (*Handler)(Call&)>
 void while_serving(Call& call) {
-  call.node.names_itself && !call.node.is_stopping ? Handler(call) : call.session.end();
+  call.node.names_itself && !call.node.is_stopping ? Handler(call) : call.caller.end();
 }
 
 void master_address(Call& call) {
   if (!names_this_group(call)) return call.reply.null_array();
-  const HostPort address = announced_address(call.node.settings, call.session.transport());
+  const HostPort address = announced_address(call.node.settings, call.caller.transport());
   call.reply.bulks(std::array{address.host, std::to_string(address.port)});
 }
 
 void describe_master(Call& call) {
-  const HostPort address = announced_address(call.node.settings, call.session.transport());
+  const HostPort address = announced_address(call.node.settings, call.caller.transport());
   call.reply.map(7);
   call.reply.field("name").bulk(call.node.settings.sentinel_name);
   call.reply.field("ip").bulk(address.host);

@@ -16,7 +16,7 @@ using Subscriptions = Client::Names Client::*;
 
 /// These commands reply once for each channel, which would not fit the array that EXEC has announced.
 void refuse_in_transaction(const Call& call) {
-  if (call.session.is_executing_transaction())
+  if (call.caller.is_executing_transaction())
     throw CommandError{"ERR Command not allowed inside a transaction"};
 }
 

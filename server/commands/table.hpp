@@ -8,19 +8,21 @@
 #include <string_view>
 #include <vector>
 
+#include "server/commands/caller.hpp"
 #include "server/keys/drafts.hpp"
+#include "server/node.hpp"
 #include "server/resp/words.hpp"
-#include "server/session/session.hpp"
 
 namespace geolru::server {
 
+struct Command;
 using Arguments = std::span<const std::string_view>;
 
 /// One run of a command. The keys have been gathered as the command's `Need` says. The handler edits drafts,
 /// and then writes exactly one reply, throws or starts a job.
 struct Call {
   Node& node;
-  Session& session;
+  Caller& caller;
   Client& client;
   const Command& command;
   Arguments arguments;  ///< The command's name comes first.

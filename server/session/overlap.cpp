@@ -60,12 +60,12 @@ void Overlap::see(Lanes::iterator entry, std::optional<FetchedEntry> seen) {
 void Overlap::run(Lanes::iterator entry, Step& step) {
   const std::string_view key = entry->first;
   Lane& lane = entry->second;
-  Client& client = session_.client;
+  Client& client = caller_.client;
   std::vector<std::string_view>& arguments = node_.workspace.arguments;
   arguments.assign(step.arguments.begin(), step.arguments.end());
   Buffer& out = node_.workspace.reply;
   out.truncate(0);
-  Call call{node_,     session_,     client, *step.command,         arguments,
+  Call call{node_,     caller_,      client, *step.command,         arguments,
             {&key, 1}, *lane.drafts, out,    {out, client.protocol}};
   try {
     step.command->handler(call);
@@ -103,7 +103,7 @@ void Overlap::advance(Lanes::iterator entry, Action action) {
     action();
   } catch (const std::exception& problem) {
     Buffer out;
-    Reply{out, session_.client.protocol}.error(error_text(problem));
+    Reply{out, caller_.client.protocol}.error(error_text(problem));
     for (const std::size_t step : entry->second.steps) steps_[step].reply = out.view();
     end(entry);
   }
@@ -152,7 +152,7 @@ void Overlap::take_replies(Lanes::iterator entry, FetchedEntry written) {
     const bool increments = step.command->has(Command::increments);
     step.reply = ':' + std::to_string(increments ? sum - (lane.added.value_or(0) - step.added) : 1) + "\r\n";
   }
-  if (session_.client.seen.is_active()) see(entry, std::move(written));
+  if (caller_.client.seen.is_active()) see(entry, std::move(written));
 }
 
 void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
@@ -160,10 +160,9 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
   check_outcome(answer.outcome);
   if (answer.outcome == Decided::Outcome::written) {
     if (answer.token != WriteToken{})
-      node_.keyspace.note_write(session_.client, answer.token, key, confirms_at_once_,
-                                lane.draft->is_large());
+      node_.keyspace.note_write(caller_.client, answer.token, key, confirms_at_once_, lane.draft->is_large());
     if (lane.is_unconditional) take_replies(entry, std::move(answer.entry).value());
-    session_.client.seen.note(key, *lane.draft);
+    caller_.client.seen.note(key, *lane.draft);
     return end(entry);
   }
   count_conflict(lane.conflicts);
@@ -178,7 +177,7 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
   }
   if (lane.draft->change() != Draft::Change::none) return propose(entry);
   node_.keyspace.end_reservation(key, lane.draft->seen(), lane.turn);
-  session_.client.seen.note(key, *lane.draft);
+  caller_.client.seen.note(key, *lane.draft);
   end(entry);
 }
 

@@ -26,8 +26,8 @@ struct Command;
 /// Lanes advance from the cache's callbacks, so they finish even if the client has disconnected.
 class Overlap {
  public:
-  Overlap(Node& node, Session& session, Waits& waits, Fetches& fetches, Buffer& replies)
-      : node_{node}, session_{session}, waits_{waits}, fetches_{fetches}, replies_{replies} {}
+  Overlap(Node& node, Caller& caller, Waits& waits, Fetches& fetches, Buffer& replies)
+      : node_{node}, caller_{caller}, waits_{waits}, fetches_{fetches}, replies_{replies} {}
   ~Overlap();
   Overlap(const Overlap&) = delete;
   Overlap& operator=(const Overlap&) = delete;
@@ -78,7 +78,7 @@ class Overlap {
   void release();
 
   Node& node_;
-  Session& session_;
+  Caller& caller_;
   Waits& waits_;
   Fetches& fetches_;
   Buffer& replies_;

@@ -420,6 +420,21 @@ std::string_view Session::stored_key(std::string_view key) {
   return node_.workspace.prefixed_keys.emplace_back(database_prefix(client.database)).append(key);
 }
 
+void Session::await_reply(const std::function<void(const Done&)>& begin, LateReply interrupted) {
+  const auto take = [this](const LateReply& write) {
+    interrupt_ = nullptr;
+    Reply reply{late_reply_, client.protocol};
+    try {
+      write(reply);
+    } catch (const std::exception& problem) {
+      reply.error(error_text(problem));
+    }
+  };
+  waits_.start<LateReply>(std::cref(begin), take);
+  if (interrupted && waits_.is_waiting() && !interrupt_)
+    interrupt_ = [take, write = std::move(interrupted)] { take(write); };
+}
+
 void Session::start_job(Job job) {
   if (is_client_gone_) return;  // Jobs only read.
   if (node_.jobs.size() >= jobs_max)

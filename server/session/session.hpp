@@ -5,22 +5,20 @@
 #include <functional>
 #include <optional>
 #include <span>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 
+#include "server/commands/caller.hpp"
 #include "server/node.hpp"
 #include "server/resp/buffer.hpp"
 #include "server/resp/parser.hpp"
 #include "server/resp/reply.hpp"
-#include "server/session/client.hpp"
 #include "server/session/decision.hpp"
 #include "server/session/fetches.hpp"
 #include "server/session/overlap.hpp"
 #include "server/session/replies.hpp"
 #include "server/session/stopwatch.hpp"
-#include "server/session/transport.hpp"
 #include "server/session/waits.hpp"
 
 namespace geolru::server {
@@ -28,19 +26,9 @@ namespace geolru::server {
 struct Call;
 struct Command;
 
-/// The commands between MULTI and EXEC.
-struct Transaction {
-  Buffer requests;
-  std::size_t count = 0;
-  /// For the hash of each key so far: where in `requests` its last write ends, or 0.
-  std::unordered_map<std::size_t, std::size_t> last_writes;
-  bool repeats_key = false;
-  bool has_failed = false;  ///< A command was rejected, so EXEC will be too.
-};
-
 /// Serves a client's requests in order. A request that has to wait for another node is not consumed: the
 /// session pauses, and serves it again when the values are there.
-class Session {
+class Session final : public Caller {
  public:
   Session(Node& node, Transport& transport, ClientId id);
   ~Session();
@@ -63,20 +51,10 @@ class Session {
     return is_unfinished() || decision_.is_proposed() || reply_bytes() != 0;
   }
 
-  /// The session waits for other nodes or for a job, and will wake its transport.
-  [[nodiscard]] bool is_waiting() const {
-    return waits_.is_waiting() || replies_.is_blocking() || has_job_ || is_held_;
-  }
-  /// Returns whether the client is in WAIT or in a command that runs on another thread.
-  [[nodiscard]] bool is_blocked() const {
-    return has_job_ || (is_waiting() && client.last_command == "wait");
-  }
   /// The connection should be closed once the output is sent.
   [[nodiscard]] bool has_ended() const { return has_ended_ && replies_.size() == 0; }
   /// The violation of the protocol that ended the session, if any.
   [[nodiscard]] const std::string& violation() const { return violation_; }
-  /// The size of queued commands and of invalidations that `serve` has not passed on yet.
-  [[nodiscard]] std::size_t held_bytes() const;
 
   /// The size of the replies that `serve` has not passed on yet.
   [[nodiscard]] std::size_t reply_bytes() const { return replies_.size() + late_reply_.size(); }
@@ -95,49 +73,34 @@ class Session {
   /// Wakes the session if it is paused. Called when the node has joined its cluster, or a key is unlocked.
   void resume();
 
-  // -- For commands --------------------------------------------------------------------------------------
-
-  Client client;
-  std::optional<Transaction> transaction;
-
-  [[nodiscard]] const Transport& transport() const { return transport_; }
-  [[nodiscard]] bool is_executing_transaction() const { return !executing_.empty(); }
-
-  /// Calls `begin(done)`, which passes `done` to the cache. `write(Result, Reply&)` then writes the reply. If
-  /// `is_interruptible`, the end of the client's input ends the wait, with a default `Result`.
-  template <typename Result, typename Begin, typename Write>
-  void reply_later(Begin begin, Write write, bool is_interruptible = false) {
-    const auto take = [this, write](Result result) {
-      interrupt_ = nullptr;
-      Reply reply{late_reply_, client.protocol};
-      try {
-        write(std::move(result), reply);
-      } catch (const std::exception& problem) {
-        reply.error(error_text(problem));
-      }
-    };
-    waits_.start<Result>(begin, take);
-    if (is_interruptible && waits_.is_waiting() && !interrupt_) interrupt_ = [take] { take(Result{}); };
-  }
-  /// Returns whether the client has closed its sending side, and so may have gone.
-  [[nodiscard]] bool has_input_ended() const { return has_input_ended_; }
-
-  /// Has `job` write the command's reply on a thread of its own. It is asked to stop if the client leaves.
-  using Job = std::function<void(const std::stop_token&, Reply&)>;
-  void start_job(Job job);
-
-  /// Ends the transaction, and serves its commands before any further input.
-  void execute_transaction();
-  void stop_tracking();
-  void end() { has_ended_ = true; }
-  void disconnect() { transport_.close(); }
+  // -- For the node --------------------------------------------------------------------------------------
 
   /// Queues an invalidation of `key`, or of all keys, here or in the session that REDIRECT has named.
   void invalidate(std::optional<std::string_view> key);
   /// Queues a message for each subscription that covers `channel`.
   void publish(std::string_view channel, std::string_view message);
 
+  // -- For commands --------------------------------------------------------------------------------------
+
+  [[nodiscard]] const Transport& transport() const override { return transport_; }
+  [[nodiscard]] bool is_executing_transaction() const override { return !executing_.empty(); }
+  [[nodiscard]] bool has_input_ended() const override { return has_input_ended_; }
+  [[nodiscard]] bool is_waiting() const override {
+    return waits_.is_waiting() || replies_.is_blocking() || has_job_ || is_held_;
+  }
+  [[nodiscard]] bool is_blocked() const override {
+    return has_job_ || (is_waiting() && client.last_command == "wait");
+  }
+  [[nodiscard]] std::size_t held_bytes() const override;
+  void start_job(Job job) override;
+  void execute_transaction() override;
+  void stop_tracking() override;
+  void end() override { has_ended_ = true; }
+  void disconnect() override { transport_.close(); }
+
  private:
+  void await_reply(const std::function<void(const Done&)>& begin, LateReply interrupted) override;
+
   // Each of these serves requests at the start of `input`, and returns the number of bytes consumed.
   std::size_t serve_next(std::string_view input, Buffer& out);
   std::size_t serve_reads(std::string_view input, Buffer& out);
