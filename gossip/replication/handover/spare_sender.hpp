@@ -1,5 +1,5 @@
-// gossip/replication/handover/spare_sender.hpp – makes sure that a neighbour holds the values of this node's writes, for
-// callers that wait for them. Not thread-safe: the engine serialises all calls.
+// gossip/replication/handover/spare_sender.hpp – makes sure that a neighbour holds the values of this node's writes,
+// for callers that wait for them. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <deque>

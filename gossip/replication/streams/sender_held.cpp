@@ -1,5 +1,6 @@
-// gossip/replication/streams/sender_held.cpp – delays the records that cannot be sent in their turn: those that are too far
-// ahead of the peer's clock, and large sessions, whose chunks go first. A heartbeat waits for the records before it.
+// gossip/replication/streams/sender_held.cpp – delays the records that cannot be sent in their turn: those that are
+// too far ahead of the peer's clock, and large sessions, whose chunks go first. A heartbeat waits for the records
+// before it.
 #include <algorithm>
 #include <utility>
 
