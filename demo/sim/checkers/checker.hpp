@@ -1,4 +1,4 @@
-// demo/sim/checkers/checker.hpp – DESIGN.md's invariants, checked after every step on what the step touched.
+// demo/sim/checkers/checker.hpp – the store's invariants, checked after every step on what the step touched.
 // A violation is thrown as a Violation, which says what to type to see it again. Serialised.
 #pragma once
 

@@ -1,4 +1,4 @@
-// demo/sim/checkers/load_checker.hpp – DESIGN.md's invariant of loads in true time, which no node of the world can
+// demo/sim/checkers/load_checker.hpp – the invariant of loads in true time, which no node of the world can
 // see: a write that began after a load did is not hidden by that load, or briefly. Serialised.
 #pragma once
 
