@@ -1,4 +1,5 @@
 """The pages that a newcomer reads in order stay short and plain, and each fault on them names a real test."""
+import itertools
 import pathlib
 import re
 
@@ -37,6 +38,7 @@ def cases(top, pages):
         found += [f"line {line} links to {target}" for line, target in page.links()
                   if target.partition("#")[0] in internals]
         yield f"{page.path}: needs no internals", "; ".join(found) or None
-    _heading, _rule, *rows = (line.split("|")[1:-1] for line in pages[FAULTS].lines if line.startswith("|"))
+    table = itertools.takewhile(lambda line: not line.startswith("## "), pages[FAULTS].lines)
+    _heading, _rule, *rows = (line.split("|")[1:-1] for line in table if line.startswith("|"))
     for fault, *_, test in rows:
         yield f"{FAULTS}: the test of '{fault.strip()}'", problem_of_test(top, test)
