@@ -1,9 +1,9 @@
 """The pages that a newcomer reads in order stay short and plain, and each fault on them names a real test."""
-import itertools
 import pathlib
 import re
 
 FAULTS = pathlib.Path("docs/failures.md")
+TIMEOUTS = re.compile(r"(?<=\n)\| after \|.*\n(\|.*\n)+")  # The page's only table that lists no faults.
 WORDS_MAX = 15_000
 INTERNAL_TERM = re.compile(r"\b(stub|watermark|horizon|resync|lease|ingress|amendment|backdat)", re.I)
 
@@ -38,7 +38,7 @@ def cases(top, pages):
         found += [f"line {line} links to {target}" for line, target in page.links()
                   if target.partition("#")[0] in internals]
         yield f"{page.path}: needs no internals", "; ".join(found) or None
-    table = itertools.takewhile(lambda line: not line.startswith("## "), pages[FAULTS].lines)
+    table = re.sub(TIMEOUTS, "", "\n".join(pages[FAULTS].lines)).splitlines()
     _heading, _rule, *rows = (line.split("|")[1:-1] for line in table if line.startswith("|"))
     for fault, *_, test in rows:
         yield f"{FAULTS}: the test of '{fault.strip()}'", problem_of_test(top, test)
