@@ -168,15 +168,19 @@ std::string status_text(const Cache& cache, const Options& options) {
   std::string remarks;
   for (const Problem& problem : health.problems) remarks += bullet(problem.code + ": " + problem.text);
   // health() reports a silent member only after 10 s, but a verdict must not call it alive until then.
-  std::size_t suspects = 0;
+  std::size_t problems = health.problems.size(), alive = 0;
+  std::set<std::string_view> regions;
   for (const Member& member : members) {
+    if (member.state == MemberState::alive) {
+      ++alive;
+      regions.insert(member.region);
+    }
     if (member.state != MemberState::suspect) continue;
-    ++suspects;
+    ++problems;
     remarks +=
         bullet("member_suspect: " + as_cell(member.name) + " of " + as_cell(member.region) +
                " has been silent for 3 s or more; check whether it is frozen, has crashed or is cut off");
   }
-  const std::size_t problems = health.problems.size() + suspects;
   std::vector<Row> lists{{"LIST", "PREFIX", "MATCHES"}};
   std::set<std::string> unmatched;
   for (const auto& [list, prefix, matches] : cache.usage().prefixes) {
@@ -185,13 +189,6 @@ std::string status_text(const Cache& cache, const Options& options) {
       remarks += bullet(prefix_cell(prefix) + " of " + list +
                         " has matched no key since this node started; if such keys are in "
                         "use, compare it with their whole names, including any prefix that a client adds");
-  }
-  std::set<std::string_view> regions;
-  std::size_t alive = 0;
-  for (const Member& member : members) {
-    if (member.state != MemberState::alive) continue;
-    ++alive;
-    regions.insert(member.region);
   }
 
   std::string text = problems != 0 ? "DEGRADED: " + counted(problems, "problem") + ", "
