@@ -12,7 +12,8 @@ namespace {
 
 /// No inbound connection gets the process's last descriptors, which serve dials, the snapshot and probes.
 constexpr std::size_t descriptors_for_own_use = 8;
-/// A connection shows only in its hello whether it is a member's, so the engine enforces this larger reserve.
+/// No follower gets these last descriptors. The listener cannot tell a follower from a member, so it accepts the
+/// connection, and the engine turns a follower away after its hello.
 constexpr std::size_t descriptors_closed_to_followers = 64;
 
 }  // namespace
