@@ -9,7 +9,7 @@ otherPassword: ""  # A second accepted password, during a rotation.
 # The name of a Secret of your own, with the keys secret, password and other-password. The last may be empty.
 existingSecret: ""
 
-image: registry.example/geolru-server:0.6.0  # Build it from packaging/kubernetes/Dockerfile.
+image: registry.example/geolru-server:0.7.0  # Build it from packaging/kubernetes/Dockerfile.
 imagePullSecrets: []
 replicas: 3
 capacity: 4GiB  # Of each member. The memory limit, the volume and the grace period follow from it.
