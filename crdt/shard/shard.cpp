@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "crdt/check.hpp"
+#include "crdt/flatten.hpp"
 #include "crdt/shard/outgoing.hpp"
 
 namespace geolru::crdt {
@@ -161,7 +162,7 @@ void Shard::note_return(Place place) {
 }
 
 /// Invalidates all spots in the stub table.
-[[gnu::flatten, gnu::noinline]] void Shard::erase_superseded_now() {
+[[gnu::noinline]] GEOLRU_FLATTEN void Shard::erase_superseded_now() {
   if (ledger_.traces().bytes() != 0) {
     for (const Place place : ledger_.superseded()) note_return(place);
   }

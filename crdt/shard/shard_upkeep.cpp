@@ -4,6 +4,7 @@
 #include <new>
 #include <utility>
 
+#include "crdt/flatten.hpp"
 #include "crdt/shard/shard.hpp"
 
 namespace geolru::crdt {
@@ -38,7 +39,7 @@ std::optional<WallMs> Shard::reap(const Index::Cell& cell, const Block* spare, W
   return std::nullopt;
 }
 
-[[gnu::flatten, gnu::noinline]] std::size_t Shard::evict(const Evicting& wanted, WallMs now) {
+[[gnu::noinline]] GEOLRU_FLATTEN std::size_t Shard::evict(const Evicting& wanted, WallMs now) {
   evictor_.prepare(wanted.which, now);
   const std::size_t bytes_before = block_bytes_;
   const std::size_t live_before = live();

@@ -14,6 +14,8 @@
 #include <new>
 #include <utility>
 
+#include "crdt/flatten.hpp"
+
 namespace geolru::crdt {
 namespace {
 
@@ -71,7 +73,7 @@ void StubLedger::put(const StubTable::Spot& spot, const Stub& stub, const Known&
   forget_at_once(stub);
 }
 
-[[gnu::flatten, gnu::noinline]] void StubLedger::add(StubBatch& batch) {
+[[gnu::noinline]] GEOLRU_FLATTEN void StubLedger::add(StubBatch& batch) {
   for (const auto& [stub, bucket] : batch.staged()) {
     try {
       add_stub(stubs_.prepare_new(stub, bucket), stub);
@@ -207,7 +209,7 @@ void StubLedger::begin_sifting() {
   met_oldest_ = Hlc{~std::uint64_t{0}};
 }
 
-[[gnu::flatten]] void StubLedger::sift_next(WallMs now) {
+GEOLRU_FLATTEN void StubLedger::sift_next(WallMs now) {
   // A later stub neither goes, nor is the oldest that stays.
   const Hlc up_to =
       std::max({threshold_, Hlc::at(std::max(now - options_.retention, WallMs{})), met_oldest_});

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "crdt/flatten.hpp"
 #include "crdt/memory/address_range.hpp"
 
 namespace geolru::crdt {
@@ -37,7 +38,7 @@ bool CallSamples::wants(Type type) const noexcept {
   return wants(type, serials[type] += golden_step);
 }
 
-[[gnu::flatten, gnu::noinline]] void CallSamples::note_hit(const Block& entry, std::uint32_t draw) noexcept {
+[[gnu::noinline]] GEOLRU_FLATTEN void CallSamples::note_hit(const Block& entry, std::uint32_t draw) noexcept {
   static_assert(hit_draw_end == std::uint64_t{1} << (32 - first_shifts[hit]));
   if (wants(hit, draw)) add(hit, entry.key());
 }

@@ -1,6 +1,7 @@
 // crdt/store/caller_store.cpp – the reads and writes of the application.
 #include "crdt/store/caller_store.hpp"
 
+#include "crdt/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
 #include "crdt/store/store_read.hpp"
 
@@ -89,8 +90,8 @@ Written CallerStore::erase_tag(Tag erased, WallMs wall) {
   return write(lookup_key(tag_hash(erased)), {}, true, options_.max_ttl, wall);
 }
 
-[[gnu::flatten]] CallerStore::Draft CallerStore::draft(std::string_view key, std::string_view value,
-                                                       bool is_load, std::string_view attributes) const {
+GEOLRU_FLATTEN CallerStore::Draft CallerStore::draft(std::string_view key, std::string_view value,
+                                                     bool is_load, std::string_view attributes) const {
   const LookupKey wanted = prepare_write(key);
   return {wanted, make_block(wanted, value, is_load, attributes)};
 }

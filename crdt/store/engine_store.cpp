@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <compare>
 
+#include "crdt/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
@@ -67,8 +68,8 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
   return rules.gc_horizons_revision && *rules.gc_horizons_revision != gc_horizons_revision();
 }
 
-[[gnu::flatten]] Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitted, const ApplyRules& rules,
-                                            WallMs wall) {
+GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitted, const ApplyRules& rules,
+                                          WallMs wall) {
   const Meta& meta = in.meta;
   const WallMs now = clock_.now(wall);
   if (admitted.get().ms() + options_.retention() <= now) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "crdt/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
 #include "crdt/store/store_read.hpp"
 
@@ -16,7 +17,7 @@ constexpr std::size_t slack_bytes_max = 16 * 1'024;
 /// The store checks whether to compact each time that 1/128 of the capacity has been written.
 constexpr std::size_t check_interval_share = 128;
 
-[[gnu::flatten]] void free_block(Retired& what, void*) noexcept { Block::of(what).release(); }
+GEOLRU_FLATTEN void free_block(Retired& what, void*) noexcept { Block::of(what).release(); }
 void free_table(Retired& what, void*) noexcept { delete &Index::Table::of(what); }
 
 /// Size of a stub bucket that holds one stub.
@@ -127,7 +128,7 @@ LookupKey StoreCore::lookup_key(KeyHash key_hash, std::string_view key) const {
   return {key_hash, placement_.place_of(key_hash), key};
 }
 
-[[gnu::flatten]] LookupKey StoreCore::prepare_write(std::string_view key) const {
+GEOLRU_FLATTEN LookupKey StoreCore::prepare_write(std::string_view key) const {
   const LookupKey wanted = lookup_key(hash(key), key);
   shards_[shard_of(wanted.place)]->prefetch_for_write(wanted.place);
   return wanted;

@@ -2,20 +2,21 @@
 // them for the links.
 #include <utility>
 
+#include "crdt/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
 
 /// `flatten` inlines every call in this function, except those to `noinline` functions. So the compiler drops
 /// the steps for attributes, loads, erases and conditions, and keeps most of the write in registers.
-[[gnu::flatten, gnu::noinline]] Written StoreCore::write_value(const LookupKey& key, std::string_view value,
-                                                               Ms ttl, WallMs wall) {
+[[gnu::noinline]] GEOLRU_FLATTEN Written StoreCore::write_value(const LookupKey& key, std::string_view value,
+                                                                Ms ttl, WallMs wall) {
   if (!options_.key_rules.empty() && options_.key_rules.may_match(key.key) && has_rule(key.key)) [[unlikely]]
     return write_by_rule(key.key, value, ttl, wall);
   return write(key, make_block(key, value, false), false, ttl, wall);
 }
 
-[[gnu::flatten, gnu::noinline]] Written StoreCore::write_draft(Draft&& draft, Ms ttl, WallMs wall) {
+[[gnu::noinline]] GEOLRU_FLATTEN Written StoreCore::write_draft(Draft&& draft, Ms ttl, WallMs wall) {
   return write(draft.key, std::move(draft.block), false, ttl, wall);
 }
 

@@ -6,6 +6,7 @@
 #include <new>
 
 #include "crdt/check.hpp"
+#include "crdt/flatten.hpp"
 #include "crdt/limits.hpp"
 
 namespace geolru::crdt {
@@ -29,8 +30,8 @@ std::size_t with_spare_rows(std::size_t rows) { return rows + rows / 16 + 1; }
 
 }  // namespace
 
-[[gnu::flatten, gnu::noinline]] StubBucket::StubBucket(Arena& arena, Place first, std::span<const Stub> stubs,
-                                                       const Stub& next)
+[[gnu::noinline]] GEOLRU_FLATTEN StubBucket::StubBucket(Arena& arena, Place first,
+                                                        std::span<const Stub> stubs, const Stub& next)
     : first_{first} {
   const Layout layout = layout_for(stubs, next);
   row_bytes_ = static_cast<std::uint8_t>((layout.offset.back() + 7) / 8);
@@ -106,7 +107,7 @@ Stub StubBucket::at(std::size_t row) const {
           .arrived_after = CoarseMs::from_code(static_cast<std::uint8_t>(value(row, delay)))};
 }
 
-[[gnu::flatten, gnu::noinline]] void StubBucket::unpack(std::vector<Stub>& out) const {
+[[gnu::noinline]] GEOLRU_FLATTEN void StubBucket::unpack(std::vector<Stub>& out) const {
   out.reserve(out.size() + size_);
   for (std::size_t row = 0; row < size_; ++row) out.push_back(at(row));
 }
