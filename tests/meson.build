@@ -45,12 +45,10 @@ never_joined = [
 plugin = shared_module('unload_plugin', 'lib/plugin.cpp', dependencies : [lib_dep, unoptimized],
   include_directories : root_inc, implicit_include_directories : false, link_depends : 'lib/plugin.map',
   link_args : '-Wl,--version-script=' + meson.current_source_dir() / 'lib/plugin.map')
-plugin_dep = declare_dependency(compile_args : '-DGEOLRU_PLUGIN="' + plugin.full_path() + '"',
-  dependencies : cpp.find_library('dl', required : false))
+dl_dep = cpp.find_library('dl', required : false)
 
-# What nodes of each protocol version said.
-recorded = declare_dependency(
-  compile_args : '-DGEOLRU_RECORDED="' + meson.current_source_dir() / 'gossip/wire/recorded"')
+# support/paths.hpp reads this file.
+configure_file(output : 'source_folder.txt', command : ['echo', meson.current_source_dir()], capture : true)
 
 crdt_tests = files(
   'crdt/attributes_test.cpp',
@@ -279,14 +277,14 @@ sim_tests = files(
 suites = [
   ['crdt', crdt_tests, [crdt_dep, threads_dep, zstd_dep], true, false],
   ['crdt_threads', crdt_threads_tests, [crdt_dep, threads_dep], true, true],
-  ['wire', wire_tests, [wire_dep, recorded], true, false],
-  ['gossip', gossip_tests, [engine_dep, recorded], true, false],
+  ['wire', wire_tests, wire_dep, true, false],
+  ['gossip', gossip_tests, engine_dep, true, false],
   ['transport', transport_tests, transport_dep, false, true],
-  ['lib', lib_tests, [lib_dep, capnp_dep, plugin_dep], false, true],
+  ['lib', lib_tests, [lib_dep, capnp_dep, dl_dep], false, true],
   ['lib_bad_alloc', lib_bad_alloc_tests, lib_dep, true, false],
 ]
 
-sim_test_deps = [sim_dep, declare_dependency(compile_args : '-DGEOLRU_SCENARIOS="' + meson.current_source_dir() / 'scenarios"')]
+sim_test_deps = [sim_dep]
 if with_demo.allowed() and have_demo
   sim_tests += files('demo/report_test.cpp')
   sim_test_deps += report_dep

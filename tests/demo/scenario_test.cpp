@@ -10,13 +10,14 @@
 #include <vector>
 
 #include "tests/support/catch.hpp"
+#include "tests/support/paths.hpp"
 
 namespace fs = std::filesystem;
 using namespace geolru::tests;
 
 TEST_CASE("scenarios: golden conversations go as written", "[sim]") {
   std::vector<fs::path> files;
-  for (const auto& entry : fs::directory_iterator{GEOLRU_SCENARIOS}) {
+  for (const auto& entry : fs::directory_iterator{source_file("scenarios")}) {
     if (entry.path().extension() == ".txt") files.push_back(entry.path());
   }
   std::sort(files.begin(), files.end());

@@ -10,6 +10,7 @@
 #include <tuple>
 
 #include "tests/support/catch.hpp"
+#include "tests/support/paths.hpp"
 
 using namespace geolru;
 using namespace geolru::gossip;
@@ -155,7 +156,8 @@ TEST_CASE("snapshot: every kind of record and the engine's state come back", "[s
 
 TEST_CASE("snapshot: the file that each version wrote still loads", "[snapshot]") {
   const std::uint32_t version = GENERATE(1U, snapshot::format_version);
-  std::ifstream in{GEOLRU_RECORDED "/snapshot_" + std::to_string(version) + ".bin", std::ios::binary};
+  std::ifstream in{tests::source_file("gossip/wire/recorded/snapshot_") + std::to_string(version) + ".bin",
+                   std::ios::binary};
   const std::string file{std::istreambuf_iterator<char>{in}, {}};
   crdt::Store store{snapshot_store(), Origin{8}};
   check_every_kind(store, restore_from(file, store));

@@ -11,10 +11,11 @@
 
 #include "tests/lib/plugin.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/paths.hpp"
 
 namespace {
 
-const std::string path = GEOLRU_PLUGIN;
+const std::string path = geolru::tests::built_file("libunload_plugin.so");
 
 struct Plugin {
   Plugin() : handle{dlopen(path.c_str(), RTLD_NOW | RTLD_LOCAL)} {

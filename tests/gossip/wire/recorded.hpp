@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "crdt/limits.hpp"
+#include "tests/support/paths.hpp"
 
 namespace geolru::gossip {
 
@@ -32,7 +33,7 @@ inline std::vector<std::byte> from_hex(const std::string& digits) {
 
 /// Lines that begin with spaces continue the digits of a frame.
 inline std::vector<Recorded> recorded(std::uint32_t version) {
-  std::string path = GEOLRU_RECORDED "/protocol_";
+  std::string path = tests::source_file("gossip/wire/recorded/protocol_");
   path += std::to_string(version);
   path += ".txt";
   std::ifstream file{path};
