@@ -29,6 +29,21 @@ def test_a_mistake_in_the_values_is_named(flags, cause):
                                    capture_output=True).stderr
 
 
+@pytest.mark.parametrize("values", [
+    "otherPassword:", "otherPassword: ~", "otherPassword: false", "password:", "seeds: [us, null]",
+    "settings: {zone: null}", "settings: {kept_keys: [null]}"])
+def test_a_blank_value_counts_as_unset(values):
+    def rendered(text):
+        return subprocess.check_output(["helm", "template", CHART, *REQUIRED.split(), "-f", "-"], input=text,
+                                       text=True)
+
+    def passwords(text):
+        return [line for line in text.splitlines() if "password: " in line]
+
+    assert passwords(rendered(values)) == passwords(rendered(""))
+    assert "<nil>" not in rendered(values)
+
+
 def test_pods_are_admitted_and_scheduled_without_zones(plane):
     for name in "xyz":
         plane.add_node(name, None)

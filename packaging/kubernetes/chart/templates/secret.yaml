@@ -9,5 +9,5 @@ metadata:
 data:
   secret: {{ b64enc $secret | quote }}
   password: {{ .Values.password | default (print "password of clients:" $secret | sha256sum) | toString | b64enc | quote }}
-  other-password: {{ .Values.otherPassword | toString | b64enc | quote }}
+  other-password: {{ .Values.otherPassword | default "" | toString | b64enc | quote }}
 {{- end }}
