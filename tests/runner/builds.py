@@ -50,23 +50,26 @@ class Folder:
                 continue
             targets = [path for each in test["depends"] for path in files[each]]
             needs = self.build(*targets, purpose=test["name"]) if targets else []
-            self._add_test(test["name"], load_of(labels), needs)
+            self._add_test(test["name"], load_of(labels), needs, test["timeout"])
 
-    def _add_test(self, name: str, load: Load, needs: list[Job]) -> None:
-        def count(job: Job, _: bool) -> Count:
+    def _add_test(self, name: str, load: Load, needs: list[Job], seconds_max: float) -> None:
+        def count(job: Job, succeeded: bool) -> Count:
             done = subprocess.run(["tools/count-tests", self.name, name], stdout=subprocess.PIPE, text=True,
                                   check=False)
             if done.returncode != 0:
                 return Count(0, [f"{job.name}: no report"], 1)
             totals, _, cases = done.stdout.strip().partition("\n")
             passed, failed = map(int, totals.split())
+            if not succeeded and not failed:
+                return Count(passed, [f"{job.name}: ended early"], 1)
             return Count(passed, [f"{self.name}: {cases}"] if failed else [], failed)
 
         report = f"{self.name}/meson-logs/{name}.json"
         if os.path.exists(report):
             os.remove(report)
-        command = ["meson", "test", "-C", self.name, "--no-rebuild", "--print-errorlogs", "--logbase", name]
-        self._add(Job(f"{self.name}: {name}", [*command, name], load, needs, count))
+        command = ["meson", "test", "-C", self.name, "--no-rebuild", "--print-errorlogs", "--logbase", name,
+                   "--timeout-multiplier=0", name]  # Meson would limit the wall time.
+        self._add(Job(f"{self.name}: {name}", command, load, needs, count, seconds_max))
 
     def _introspect(self, what: str) -> list[dict]:
         with open(f"{self.name}/meson-info/intro-{what}.json", encoding="utf-8") as file:

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 
 from own_network import take_own_network
+from time_limit import TimeLimit
 
 CPUS = len(os.sched_getaffinity(0))
 SECONDS_BETWEEN_SIGNS_OF_LIFE = 120
@@ -64,6 +65,8 @@ class Job:
     load: Load
     needs: list["Job"] = dataclasses.field(default_factory=list)
     count: Callable[["Job", bool], Count] = as_one_test
+    # The job is ended beyond this TimeLimit.
+    seconds_max: float | None = None
     step: str = ""
     # The scheduler sets these. A job whose needs have failed is not run, and has not succeeded.
     succeeded: bool | None = None
@@ -78,9 +81,18 @@ class Job:
         return self.log.read_text("utf-8", "replace")
 
 
-def may_make_networks() -> bool:
+def take_priority() -> bool:
+    """Lets this process run before others. Returns whether that was allowed."""
+    try:
+        os.nice(-15)
+    except PermissionError:
+        return False
+    return True
+
+
+def is_allowed(attempt: Callable[[], bool]) -> bool:
     if (child := os.fork()) == 0:
-        os._exit(0 if take_own_network() else 1)
+        os._exit(0 if attempt() else 1)
     return os.waitpid(child, 0)[1] == 0
 
 
@@ -91,7 +103,11 @@ class Scheduler:
         self._queued = list(jobs)
         self._running: dict[int, tuple[Job, subprocess.Popen[bytes], float]] = {}
         # Suites in one network could dial each other's ports.
-        self._waiting_max = CPUS + 1 if may_make_networks() else 1
+        self._waiting_max = CPUS + 1 if is_allowed(take_own_network) else 1
+        # Jobs that compute lower their priority only if the others cannot raise theirs, and only a little,
+        # because other programs on the machine would starve them.
+        self._niceness = 0 if is_allowed(take_priority) else 5
+        self._limits: dict[int, TimeLimit] = {}
 
     def run(self) -> Iterator[Job]:
         """Yields each job that has run, when it ends."""
@@ -124,8 +140,11 @@ class Scheduler:
         def enter() -> None:
             if job.load is Load.WAITS:
                 take_own_network()
-            elif job.load is not Load.ALONE:
-                os.nice(19)
+            # A job that runs alone without a limit may take hours, so it must not displace other programs.
+            if job.load is Load.WAITS or job.load is Load.ALONE and job.seconds_max:
+                take_priority()
+            else:
+                os.nice(self._niceness)
 
         job.log.parent.mkdir(exist_ok=True)
         environment = os.environ | (HUGE_HEAP if job.load is Load.ALL_CPUS else {})
@@ -133,6 +152,15 @@ class Scheduler:
             process = subprocess.Popen(job.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                        env=environment, process_group=0, preexec_fn=enter)
         self._running[process.pid] = (job, process, time.monotonic())
+        if job.seconds_max:
+            self._limits[process.pid] = TimeLimit(process.pid, job.seconds_max)
+
+    def _end_overdue_jobs(self) -> None:
+        for pid in [pid for pid, limit in self._limits.items() if limit.is_exceeded()]:
+            job = self._running[pid][0]
+            print(f"Ending {job.name}, which computed or slept for over {job.seconds_max} s.", flush=True)
+            del self._limits[pid]
+            os.killpg(pid, signal.SIGTERM)
 
     def _wait_for_one(self) -> Job:
         shown = time.monotonic()
@@ -141,10 +169,12 @@ class Scheduler:
             if pid in self._running:
                 break
             time.sleep(0.1)
+            self._end_overdue_jobs()
             if time.monotonic() - shown > SECONDS_BETWEEN_SIGNS_OF_LIFE:
                 shown = time.monotonic()
                 print("Running:", "; ".join(job.name for job, _, _ in self._running.values()), flush=True)
         job, process, began = self._running.pop(pid)
+        self._limits.pop(pid, None)
         process.returncode = os.waitstatus_to_exitcode(status)
         job.succeeded = process.returncode == 0
         if process.returncode < 0:

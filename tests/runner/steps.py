@@ -84,6 +84,7 @@ def conventions(plan):
     plan.check("those checks can fail", "tools/check-conventions --self-test", Load.ONE_CPU)
     plan.check("the checks of the documentation can fail", "tests/docs/run --self-test", Load.ONE_CPU)
     plan.check("the mutants match the code", "tools/mutants/run --check", Load.ONE_CPU)
+    plan.check("the runner itself", "python3 tests/runner/self_test.py", Load.ONE_CPU)
 
 
 @step("ci")
