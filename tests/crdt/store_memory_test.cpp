@@ -13,6 +13,7 @@
 #include "tests/bench/local/memory.hpp"
 #include "tests/crdt/support.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/seed.hpp"
 
 namespace geolru::crdt {
 namespace {
@@ -33,7 +34,7 @@ constexpr Sizes phases[] = {
 
 TEST_CASE("memory: whatever sizes follow each other, no more than 1.15 times the capacity is held",
           "[store][memory][slow]") {
-  const std::uint64_t seed = std::random_device{}();
+  const std::uint64_t seed = geolru::tests::seed_of_run();
   CAPTURE(seed);
   std::mt19937_64 random{seed};
   const std::size_t capacity = 192 * mib;

@@ -1,6 +1,7 @@
 """Runs the cases that were registered with `harness.case`, and reports on them."""
 import argparse
 import concurrent.futures
+import os
 import pathlib
 import random
 import shutil
@@ -21,8 +22,8 @@ def parse_arguments(description):
     parser.add_argument("--big", action="store_true", help="also what takes long: a million entries")
     parser.add_argument("--only", choices=("alone", "together"),
                         help="the cases that measure and run by themselves, or the others")
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(10_000),
-                        help="of everything random in the cases")
+    parser.add_argument("--seed", type=int, help="of everything random in the cases",
+                        default=os.environ.get("GEOLRU_TEST_SEED") or random.SystemRandom().randrange(10_000))
     parser.add_argument("-j", "--jobs", type=int, default=4, help="cases at the same time (4)")
     return parser.parse_intermixed_args()
 

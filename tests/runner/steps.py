@@ -1,20 +1,18 @@
 """The steps of tests/run, and the jobs of each."""
 import dataclasses
+import datetime
 import functools
 import glob
 import hashlib
 import os
 import pathlib
+import re
 from collections.abc import Callable
 
 from builds import Folder
 from scheduler import Job, Load, as_one_test, as_preparation, by_last_line
 
 SERVER = ("server/geolru-server", "tests/service/librouting.so", "tests/service/libturns.so")
-# The sources of the simulator and of the code that it runs.
-SIMULATED = ("crdt/**", "gossip/**", "lib/**", "demo/sim/**", "demo/sim_main.cpp")
-NOT_SIMULATED = ("gossip/transport/driver/", "gossip/transport/net/", "gossip/transport/tls/", "lib/c/",
-                 "lib/include/geolru/version.hpp")
 
 
 class Plan:
@@ -26,8 +24,13 @@ class Plan:
         self.folder = functools.cache(lambda name: Folder(name, self.add))
         self._installing: list[Job] = []
 
+    @property
+    def seed(self) -> int:
+        return int(os.environ.get("GEOLRU_TEST_SEED") or first_seed(STEPS[self.step].group == "nightly"))
+
     def add(self, job: Job) -> Job:
         job.step = self.step
+        job.command = ["env", f"GEOLRU_TEST_SEED={self.seed}", *job.command]
         self.jobs.append(job)
         return job
 
@@ -39,7 +42,7 @@ class Plan:
         self._installing = [self.check(name, command, Load.ONE_CPU, self._installing, as_preparation)]
         return self._installing
 
-    def campaign(self, name: str, command: str, needs=(), count=as_one_test) -> None:
+    def nightly(self, name: str, command: str, needs=(), count=as_one_test) -> None:
         """Adds a nightly job, which gets the whole machine."""
         self.check(name, command, Load.ALONE, needs, count)
 
@@ -60,19 +63,14 @@ def step(group: str):
     return register
 
 
-def first_seed() -> int:
-    """Hashes the simulated sources. It reads the files and not git, so a commit does not change the seeds."""
-    paths = {path for pattern in SIMULATED for path in glob.glob(pattern, recursive=True)
-             if path.endswith((".cpp", ".hpp", ".capnp")) and not path.startswith(NOT_SIMULATED)}
-    digest = hashlib.sha256()
-    for path in sorted(paths):
-        digest.update(pathlib.Path(path).read_bytes())
-    return int(digest.hexdigest()[:8], 16)
+def first_seed(is_nightly: bool) -> int:
+    """Derives the seeds from the date or the version, so that a change of the code draws no new ones."""
+    version = re.findall(r"version : '(.+)'", pathlib.Path("meson.build").read_text("utf-8"))[0]
+    text = str(datetime.datetime.now(datetime.timezone.utc).date()) if is_nightly else version
+    return int(hashlib.sha256(text.encode()).hexdigest()[:7], 16)
 
 
-def swarm_command(count: int) -> tuple[str, str]:
-    """A change of the simulated sources gets other seeds, and any other change keeps the seeds."""
-    first = first_seed()
+def swarm_command(first: int, count: int) -> tuple[str, str]:
     seeds = f"{first}..{first + count - 1}"
     return f"random clusters, seeds {seeds}", f"build/demo/geolru-sim swarm --seeds {seeds}"
 
@@ -175,7 +173,7 @@ def clang_tidy(plan):
 @step("ci")
 def swarm(plan):
     """100 random clusters in the simulator"""
-    plan.check(*swarm_command(100), Load.ALL_CPUS, plan.folder("build").build("demo/geolru-sim"))
+    plan.check(*swarm_command(plan.seed, 100), Load.ALL_CPUS, plan.folder("build").build("demo/geolru-sim"))
 
 
 @step("default")
@@ -196,14 +194,14 @@ def site(plan):
 @step("nightly")
 def compat_all(plan):
     """also clusters with every release, which builds them all"""
-    plan.campaign("compatibility with every release", "tests/compat/run build --all-releases",
-                  plan.folder("build").build(), by_last_line)
+    plan.nightly("compatibility with every release", "tests/compat/run build --all-releases",
+                 plan.folder("build").build(), by_last_line)
 
 
 @step("nightly")
 def separate(plan):
     """each source compiled by itself, in build-separate/"""
-    plan.campaign("each source by itself", "tools/build build-separate")
+    plan.nightly("each source by itself", "tools/build build-separate")
 
 
 @step("nightly")
@@ -216,9 +214,9 @@ def asan_long(plan):
 def server_long(plan):
     """geolru-server with the sanitizers, and 500,000 commands against Redis"""
     for name, arguments in (("build-asan", ""), ("build-tsan", ""),
-                            ("build", "-k differential --commands 500000 --seed random")):
-        plan.campaign(f"{name}: server", f"tests/server/run {name} {arguments}",
-                      plan.folder(name).build(*SERVER), by_last_line)
+                            ("build", f"-k differential --commands 500000 --seed {plan.seed}")):
+        plan.nightly(f"{name}: server", f"tests/server/run {name} {arguments}",
+                     plan.folder(name).build(*SERVER), by_last_line)
 
 
 @step("nightly")
@@ -226,21 +224,21 @@ def apps(plan):
     """Keystone, MediaWiki and Gitea, each in two regions"""
     needs = plan.folder("build").build(*SERVER)
     needs += plan.install("packages of the applications", "tests/apps/run build --prepare")
-    plan.campaign("applications", "tests/apps/run build", needs, by_last_line)
+    plan.nightly("applications", "tests/apps/run build", needs, by_last_line)
 
 
 @step("nightly")
 def packages(plan):
     """pip, FetchContent and wrap-git, each of which compiles the library again"""
-    plan.campaign("pip", "tools/deps python && tests/python/run build --install test_install.py",
-                  plan.folder("build").build(), by_last_line)
-    plan.campaign("the library from git", "tests/install/from_git")
+    plan.nightly("pip", "tools/deps python && tests/python/run build --install test_install.py",
+                 plan.folder("build").build(), by_last_line)
+    plan.nightly("the library from git", "tests/install/from_git")
 
 
 @step("nightly")
 def wheel(plan):
     """the manylinux_2_34 wheel, on a bare Debian 13"""
-    plan.campaign("wheel", "tests/wheel/run", count=by_last_line)
+    plan.nightly("wheel", "tests/wheel/run", count=by_last_line)
 
 
 @step("nightly")
@@ -248,8 +246,8 @@ def kubernetes(plan):
     """the Helm chart on a real API server, and the Dockerfile's steps in a fresh Debian"""
     needs = plan.folder("build").build(*SERVER)
     needs += plan.install("Kubernetes", "tests/kubernetes/run build --prepare")
-    plan.campaign("chart", "tests/kubernetes/run build", needs)
-    plan.campaign("image", "tests/kubernetes/image", count=by_last_line)
+    plan.nightly("chart", "tests/kubernetes/run build", needs)
+    plan.nightly("image", "tests/kubernetes/image", count=by_last_line)
 
 
 @step("nightly")
@@ -261,41 +259,41 @@ def tsan_e2e(plan):
 @step("nightly")
 def arm64(plan):
     """the tests of the store on ARM64, under qemu"""
-    plan.campaign("store on ARM64", "tests/crdt/arm64")
+    plan.nightly("store on ARM64", "tests/crdt/arm64")
 
 
 @step("nightly")
 def swarm_long(plan):
     """10,000 random clusters in the simulator"""
-    plan.campaign(*swarm_command(10_000), plan.folder("build").build("demo/geolru-sim"))
+    plan.nightly(*swarm_command(plan.seed, 10_000), plan.folder("build").build("demo/geolru-sim"))
 
 
 @step("nightly")
 def fuzz(plan):
     """each fuzzer for 5 minutes"""
-    plan.campaign("fuzzers", "fuzz/run 300")
+    plan.nightly("fuzzers", "fuzz/run 300")
 
 
 @step("nightly")
 def mutants(plan):
     """that a test fails for each rule of the protocol that is taken out"""
-    plan.campaign("mutants", "tools/mutants/run")
+    plan.nightly("mutants", "tools/mutants/run")
 
 
 @step("nightly")
 def bench(plan):
     """each benchmark, small"""
-    plan.campaign("small benchmarks", "tests/bench/run --smoke --build build", plan.folder("build").build())
+    plan.nightly("small benchmarks", "tests/bench/run --smoke --build build", plan.folder("build").build())
 
 
 @step("nightly")
 def bench_full(plan):
     """each benchmark, at full size"""
-    plan.campaign("benchmarks", "tests/bench/run")
+    plan.nightly("benchmarks", "tests/bench/run")
 
 
 @step("nightly")
 def production_size(plan):
     """kills, drains, adds and restarts members of the manual's size"""
     built = plan.folder("build-server").build("server/geolru-server") + plan.folder("build").build(*SERVER)
-    plan.campaign("production size", "tests/bench/production_size.py build-server", built)
+    plan.nightly("production size", "tests/bench/production_size.py build-server", built)

@@ -10,6 +10,7 @@
 
 #include "crdt/memory/block.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/seed.hpp"
 
 namespace geolru::crdt {
 namespace {
@@ -109,7 +110,7 @@ class Owner {
 };
 
 std::uint64_t seed() {
-  static const std::uint64_t one = std::random_device{}();
+  static const std::uint64_t one = geolru::tests::seed_of_run();
   return one;
 }
 
