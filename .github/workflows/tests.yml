@@ -45,26 +45,39 @@ jobs:
           init-shell: none
       - run: tests/run ${{ matrix.steps }}
 
+  nightly-steps:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: list
+        shell: bash
+        run: |
+          names=$(tests/run --list | awk '$2 == "nightly" { print $1 }' | jq -Rnc '[inputs]')
+          echo "names=$names" >>"$GITHUB_OUTPUT"
+
   nightly:
     name: ${{ matrix.steps }}
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    needs: nightly-steps
     strategy:
       fail-fast: false
       matrix:
-        steps:
-          - separate asan-long tsan-e2e arm64
-          - server-long packages compat-all
-          - swarm-long
-          - fuzz
-          - mutants
-          - bench bench-full
+        steps: ${{ fromJSON(needs.nightly-steps.outputs.names) }}
     runs-on: ubuntu-latest
-    container: debian:bookworm
+    container:
+      image: debian:bookworm
+      options: --privileged  # The steps wheel and kubernetes make namespaces and mounts.
     timeout-minutes: 360
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
+      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates bzip2
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: tests/run ${{ matrix.steps }}

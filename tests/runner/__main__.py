@@ -63,7 +63,7 @@ def run(steps: list[str], plan: Plan, counts: list[Count], began: float) -> None
 def main() -> int:
     if sys.argv[1:] in (["--list"], ["--help"], ["-h"]):
         for name, step in STEPS.items():
-            print(f"{name:15}{step.group:9}{step.plan.__doc__}")
+            print(f"{name:17}{step.group:9}{step.plan.__doc__}")
         return 0
     steps = steps_named(sys.argv[1:] or ["ci" if os.environ.get("CI") else "default"])
     for number in (signal.SIGHUP, signal.SIGQUIT, signal.SIGTERM):
