@@ -12,6 +12,7 @@ REAL_STDERR = os.dup(sys.__stderr__.fileno())
 
 def pytest_addoption(parser):
     parser.addoption("--install", action="store_true", help="also install the package with pip")
+    parser.addoption("--part", default="1/1", metavar="K/N", help="run only the Kth of N parts of the files")
 
 
 def pytest_configure(config):
@@ -21,6 +22,9 @@ def pytest_configure(config):
 def pytest_collection_modifyitems(config, items):
     if not config.getoption("--install"):
         items[:] = [item for item in items if item.path.name != "test_install.py"]
+    part, parts = map(int, config.getoption("--part").split("/"))
+    files = sorted({item.path for item in items})[part - 1::parts]
+    items[:] = [item for item in items if item.path in files]
 
 
 def pytest_unconfigure(config):
