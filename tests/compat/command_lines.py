@@ -93,12 +93,18 @@ def _(world, release):
         expect_shape(line, json.loads(released.splitlines()[0]), json.loads(today.splitlines()[0]))
 
 
+def kept_keys_for(release):
+    """Returns the flags for a list of keys, without which a node's reports have no prefixes."""
+    return ["--kept-keys", "used:"] if release in RELEASES[5:] else []
+
+
 def answers_of(world, release, build):
     """Returns the answers to all kept commands, from a node that has a peer in another region."""
     binary = build / "demo/geolru-node"
-    peer = Node(binary, "peer", "far", world.log_dir / "peer.log")
+    lists = kept_keys_for(release)
+    peer = Node(binary, "peer", "far", world.log_dir / "peer.log", lists)
     world.nodes.append(peer)
-    node = Node(binary, "node", "here", world.log_dir / "node.log", ["--seed", peer.address])
+    node = Node(binary, "node", "here", world.log_dir / "node.log", ["--seed", peer.address, *lists])
     world.nodes.append(node)
     eventually(lambda: joined([node, peer]) and node.ask("staleness")["staleness_ms"], "nodes join", 30)
     peer.ask("watch probe 20ms")

@@ -2,15 +2,18 @@
 import concurrent.futures
 import contextlib
 import itertools
+import re
 
 from command_lines import for_each_release
 from harness import eventually, expect
+from python import run_python
 from release import RELEASES, V0_4, built
 from server import BUILT_WITH_SERVER, both_versions, servers
 from stored_data import expect_format
 
 WITH_ATOMIC_CALLS = [each for each in RELEASES[2:] if each.is_built]
 WITH_ZONES = [each for each in RELEASES[4:] if each.is_built]
+WITH_STATUS = WITH_KEPT_KEYS = [each for each in RELEASES[5:] if each.is_built]
 # With the long timeout, a busy machine does not make a server skip its neighbour.
 IN_REGION = ["--region", "eu", "--listen", "127.0.0.1:0", "--fetch-timeout", "30s", "--decide-alone", "false",
              "--http", "any"]
@@ -223,3 +226,47 @@ def _(world, release):
             expect_writes(reader.connect(), database)
             zones = sorted(each["zone"] for each in reader.members())
             expect(zones == [b"a", b"b"], f"{reader.program} lists the zones {zones}")
+
+
+@for_each_release("server: one of {} and today's each hold all kept keys in a full region", WITH_KEPT_KEYS)
+def _(world, release):
+    flags = ["--capacity", "2MiB", "--kept-keys", "lock:"]
+    locks = [f"lock:{number}" for number in range(100)]
+    with both_versions(world, release) as (released, today):
+        staying = join(released, [], *flags)
+        for number, starter in enumerate((today, released)):
+            crashing, client = staying, staying.connect()
+            client.pipeline([["SET", key, number] for key in locks[:50]])
+            staying = join(starter, [crashing], *flags)
+            client.pipeline([["SET", key, number] for key in locks[50:]])
+            client.pipeline([["SET", f"page-{page}", "p" * 2000] for page in range(4000)])
+            expect(staying.metric("evictions_total") > 0, f"{staying.program} is not full")
+            crashing.kill()
+            found = staying.connect()("MGET", *locks).count(b"%d" % number)
+            expect(found == len(locks), f"{staying.program} holds only {found} kept keys")
+
+
+@for_each_release("server: one of {} and today's show each other in /status", WITH_STATUS)
+def _(world, release):
+    def shows_both(server):
+        status, text = server.http("/status")
+        expect(status == 200 and "geolru://" not in text, f"{server.program} answered {status}: {text}")
+        return text.startswith("OK") and {"paris", "dublin"} <= set(text.split())
+
+    with both_versions(world, release) as (released, today):
+        old = join(released, [], "--name", "paris")
+        for server in (old, join(today, [old], "--name", "dublin")):
+            eventually(lambda: shows_both(server), f"{server.program} reports two healthy members", 30)
+
+
+@for_each_release("server: workers of {} and of today take the URL in the other's GEOLRU.STATUS", WITH_STATUS)
+def _(world, release):
+    code = ("import geolru, sys; cache = geolru.Cache.from_url(sys.argv[1], codec='raw'); "
+            "assert cache.wait_ready(30); cache.set('key', b'value'); assert cache.drain(30)")
+    with both_versions(world, release) as starters:
+        for starter, package in zip(starters, (world.build, release.build)):
+            client = join(starter, [], "--max-ttl", "14d").connect()
+            url = re.search(r"geolru://\S+", client("GEOLRU.STATUS").decode())
+            expect(url, f"{starter.program} names no URL")
+            run_python(release, package, code, url[0])
+            expect(client("GET", "key") == b"value", f"{starter.program} lacks the worker's set")

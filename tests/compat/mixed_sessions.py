@@ -62,6 +62,23 @@ def _(world, release):
         expect_everywhere([None, None, b"late"], "only the key that is not listed keeps its value")
 
 
+@for_each_release("lists: between {} and today's, a large session replaces its old value without a miss",
+                  [each for each in RELEASES[5:] if each.is_built])
+def _(world, release):
+    def has_arrived(reader, key, value):
+        found = reader("GET", key)
+        expect(found is not None, f"{key} is missing")
+        return found == value
+
+    with both_versions(world, release) as starters, linked_by_wire(starters, ("eu", "us")) as (_, *pair):
+        old, new = (server.connect() for server in pair)
+        for writer, reader, key in ((old, new, "session:1"), (new, old, "session:2")):
+            writer("SET", key, "small")
+            eventually(lambda: reader("GET", key), "the small session arrives", PATIENCE)
+            writer("SET", key, bytes(500_000))
+            eventually(lambda: has_arrived(reader, key, bytes(500_000)), "the large one arrives", PATIENCE)
+
+
 def expect_lists(follower, neighbour):
     """Checks that a follower's sets obey the lists of its member, after the erases of a neighbour."""
     neighbour("DEL", *keys_of(1))

@@ -18,6 +18,7 @@ MODULES["0.3"] = MODULES["0.2"] | {"geolru.asgi": ["lifespan"], "geolru.django_s
                                    "geolru.gunicorn": ["pre_fork", "post_worker_init", "worker_exit"]}
 MODULES["0.4"] = MODULES["0.3"]
 MODULES["0.5"] = MODULES["0.4"] | {"geolru.dogpile": ["GeolruBackend"]}
+MODULES["0.6"] = MODULES["0.5"]
 
 
 def variables_for(release, build):

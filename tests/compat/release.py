@@ -17,6 +17,9 @@ CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / "
 CXX, CC = os.environ.get("CXX", "c++").split(), os.environ.get("CC", "cc").split()
 # Debian's packages belong to Debian's Python, which need not be the first on the PATH.
 PYTHON = os.environ.get("PYTHON") or shutil.which("python3", path=f"/usr/bin:{os.environ['PATH']}")
+LINKER = ["-Dcpp_link_args=-fuse-ld=lld"] if shutil.which("ld.lld") else []
+# Compilers fill gigabytes with small objects, and run faster on a heap of huge pages.
+BUILD_VARIABLES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432"}
 
 
 @functools.cache
@@ -35,7 +38,7 @@ class Release:
     @property
     def options(self):
         return ["-Doptimization=0", "-Ddebug=false", "-Dunity=on", "-Dunity_size=100",
-                "-Dcpp_args=-w --param=ggc-min-heapsize=1048576",
+                "-Dcpp_args=-w --param=ggc-min-heapsize=1048576", *LINKER,
                 "-Ddefault_library=shared", *(f"-D{feature}=enabled" for feature in self.features)]
 
     @property
@@ -96,12 +99,13 @@ class Release:
             yield
 
     def _build(self):
+        variables = os.environ | BUILD_VARIABLES
         if not (self.build / "build.ninja").exists():
             print(f"Building version {self.version} in {self.folder}/", flush=True)
             shutil.rmtree(self.build, ignore_errors=True)
-            self._quietly("meson", "setup", self.build, self.source, *self.options)
+            self._quietly("meson", "setup", self.build, self.source, *self.options, env=variables)
         jobs = os.environ.get("GEOLRU_TEST_JOBS") or str(len(os.sched_getaffinity(0)))
-        self._quietly("ninja", "-C", self.build, "-j", jobs, *self.targets)
+        self._quietly("ninja", "-C", self.build, "-j", jobs, *self.targets, env=variables)
 
     def _quietly(self, *command, **how):
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False, **how)
@@ -139,7 +143,10 @@ V0_4 = Release("0.4", "2812a24ee7ed37d042e4c3cb875ce4743c2cae38", ("demo", "serv
 # Protocols 5 to 9, of which 9 adds zones, and snapshot format 2.
 V0_5 = Release("0.5", "c9673c7140338c6f5dd9ea0dc927f01e4edcb5b9", ("demo", "server", "python"),
                ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.5.0"))
-RELEASES = (V0_1, V0_2, V0_3, V0_4, V0_5)
+# Protocols 5 to 10, and snapshot format 2.
+V0_6 = Release("0.6", "a820c85c540db322a7b103be7c128e9356d45109", ("demo", "server", "python"),
+               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.6.0"))
+RELEASES = (V0_1, V0_2, V0_3, V0_4, V0_5, V0_6)
 
 # The releases that this run builds. `run` chooses them before it imports the cases.
 built = [RELEASES[-1]]

@@ -6,7 +6,7 @@ import re
 import shlex
 import subprocess
 
-from command_lines import expect_shape, flags_in, for_each_release, places_for, words_of
+from command_lines import expect_shape, flags_in, for_each_release, kept_keys_for, places_for, words_of
 from harness import eventually, expect, poll
 from release import RELEASES, TOP, V0_2, lines_up_to
 
@@ -101,7 +101,7 @@ def _(world, release):
                 if not line.startswith("#")}
 
     with both_versions(world, release) as versions:
-        old, new = (version.start_pair("--http", "any")[0] for version in versions)
+        old, new = (version.start_pair("--http", "any", *kept_keys_for(release))[0] for version in versions)
         for server in (old, new):
             eventually(lambda: server.http("/readyz")[0] == 200, "the server is ready", 30)
         for path, method in (("/healthz", "GET"), ("/readyz", "GET"), ("/healthz", "HEAD"),
