@@ -1,7 +1,7 @@
-# Sanitizers slow everything down: tests tagged [slow] run without them only. A filter would else run hidden tests, too.
 sanitized = get_option('b_sanitize') != 'none'
 # ThreadSanitizer has nothing to find where there is one thread.
 for_threads = get_option('b_sanitize') == 'thread'
+# README.md explains the tags. Without ~[.], a filter would select the hidden tests too.
 test_args = sanitized ? ['~[slow]~[.]'] : []
 test_env = environment({'TSAN_OPTIONS' : 'suppressions=' + meson.current_source_dir() / 'support/tsan.supp',
   'UBSAN_OPTIONS' : 'print_stacktrace=1:halt_on_error=1'})
@@ -270,9 +270,10 @@ sim_tests = files(
 )
 
 # tests/run builds what a test depends on, and then runs the test as its labels say:
-#   waits  It has real sockets and timers. It runs beside other such tests, in a network of its own.
-#   alone  It judges times, so nothing runs beside it.
-#   long   It starts first, and the sanitizers run it only in the nightly run.
+#   waits     It has real sockets and timers. It runs beside other such tests, in a network of its own.
+#   alone     It judges times, so nothing runs beside it.
+#   long      It starts first, and the sanitizers run it only in the nightly run.
+#   campaign  It is left to `tests/run ci`.
 # Name, sources, what is tested, whether it only computes, and whether it has threads.
 suites = [
   ['crdt', crdt_tests, [crdt_dep, threads_dep, zstd_dep], true, false],
@@ -294,6 +295,9 @@ suites += [['sim', sim_tests, sim_test_deps, true, false]]
 # Of several copies of a template, the linker keeps the first. These suites link their libraries before their cases, so
 # that the optimized copies run.
 linked_first = {'wire' : [wire_lib], 'gossip' : [engine_lib, wire_lib, crdt_lib], 'crdt' : [crdt_lib]}
+
+# The suites that have cases with the tag [campaign].
+with_campaigns = ['crdt', 'wire', 'gossip', 'sim']
 
 programs = {}
 foreach suite : suites
@@ -321,8 +325,13 @@ foreach suite : suites
     dependencies : [suite[2], catch_dep])
   programs += {suite[0] : program}
   labels = ['unit'] + (suite[3] ? [] : ['waits']) + (suite[0] == 'sim' ? ['long'] : [])
-  test(suite[0], program, args : test_args, env : test_env, is_parallel : suite[3], timeout : 1800,
-    depends : suite[0] == 'lib' ? plugin : [], workdir : meson.project_build_root(), suite : labels)
+  is_divided = not sanitized and suite[0] in with_campaigns
+  test(suite[0], program, args : is_divided ? '~[campaign]~[.]' : test_args, env : test_env, is_parallel : suite[3],
+    timeout : 1800, depends : suite[0] == 'lib' ? plugin : [], workdir : meson.project_build_root(), suite : labels)
+  if is_divided
+    test(suite[0] + '_campaigns', program, args : '[campaign]~[.]', env : test_env, is_parallel : suite[3],
+      timeout : 1800, workdir : meson.project_build_root(), suite : labels + 'campaign')
+  endif
 endforeach
 
 if with_demo.allowed() and have_demo
@@ -350,4 +359,6 @@ if with_demo.allowed() and have_demo and not sanitized
   test('docs', find_program('docs/run'), args : meson.project_build_root(), env : test_env,
     depends : [geolru_node, geolru_sim, geolru_lib, programs['sim'], get_variable('geolru_server', [])],
     is_parallel : false, timeout : 900, suite : 'waits')
+  test('docs_campaigns', find_program('docs/run'), args : [meson.project_build_root(), '--campaigns'],
+    depends : geolru_sim, timeout : 900, suite : 'campaign')
 endif

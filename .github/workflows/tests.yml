@@ -19,7 +19,7 @@ jobs:
         debian: [bookworm, trixie]
         steps:
           - conventions lint clang-tidy site
-          - gcc models swarm
+          - gcc campaigns models swarm
           - server postgres page compat install
           - asan
           - tsan

@@ -33,7 +33,7 @@ constexpr Sizes phases[] = {
 }  // namespace
 
 TEST_CASE("memory: whatever sizes follow each other, no more than 1.15 times the capacity is held",
-          "[store][memory][slow]") {
+          "[store][memory][slow][campaign]") {
   const std::uint64_t seed = geolru::tests::seed_of_run();
   CAPTURE(seed);
   std::mt19937_64 random{seed};
@@ -141,7 +141,8 @@ TEST_CASE("memory: a sweep frees a cleared entry that an eviction had spared", "
   CHECK(shard.live() == 0);
 }
 
-TEST_CASE("memory: room that many small entries took up is there for large ones", "[store][memory]") {
+TEST_CASE("memory: room that many small entries took up is there for large ones",
+          "[store][memory][campaign]") {
   constexpr std::size_t capacity = 32 * mib;
   Store store{{.capacity_bytes = capacity, .replicated = false}, self};
   int small = 0;

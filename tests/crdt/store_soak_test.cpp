@@ -134,7 +134,7 @@ void soak(std::uint64_t seed) {
 }
 
 TEST_CASE("soak: a large store serves only latest writes, keeps its bounds, and is walked whole",
-          "[store][slow]") {
+          "[store][slow][campaign]") {
   SECTION("the blocks of a life that is over lie in all areas") { soak(0); }
   SECTION("sizes change after rounds of compaction that gained nothing") { soak(6); }
   SECTION("kept values fill their half") { soak(11); }

@@ -156,7 +156,8 @@ bool drain_pass(Stream& s, RingCursor& cursor, Changes which) {
   return true;
 }
 
-TEST_CASE("walk: after it and a drain the receiver holds all, or was told what it lacks", "[store]") {
+TEST_CASE("walk: after it and a drain the receiver holds all, or was told what it lacks",
+          "[store][campaign]") {
 #ifdef GEOLRU_SANITIZED
   constexpr int seeds = 300;
 #else

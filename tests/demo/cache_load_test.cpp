@@ -224,7 +224,7 @@ TEST_CASE("reads: a node that is paused answers none, and goes on after", "[sim]
   REQUIRE(region.gets - answered(region) > whole.gets - answered(whole));
 }
 
-TEST_CASE("plan: nodes of a region take capacities in turn", "[sim][slow]") {
+TEST_CASE("plan: nodes of a region take capacities in turn", "[sim][slow][campaign]") {
   Plan plan = plan_of({"us-east", "eu-west"}, 3);
   plan.load.keys = 300;
   plan.load.zipf = 0.5;
@@ -263,7 +263,8 @@ TEST_CASE("pooled LRU: it answers as the only node of a region does that has roo
   REQUIRE(region.pooled_hits < region.gets);
 }
 
-TEST_CASE("pooled LRU: each region has its own, with the room of its nodes that are up", "[sim][slow]") {
+TEST_CASE("pooled LRU: each region has its own, with the room of its nodes that are up",
+          "[sim][slow][campaign]") {
   Plan plan = plan_of({"us-east", "eu-west"}, 2);
   plan.capacity_entries = {10, 30};
   const auto entries = [&plan] {

@@ -19,7 +19,8 @@ TEST_CASE("calls: a frozen node executes no request late, and lets no token be t
   CHECK_NOTHROW(geolru::sim::check_freeze(89577291, nullptr));
 }
 
-TEST_CASE("calls: a full region keeps its keys in use through a join and a rolling restart", "[sim]") {
+TEST_CASE("calls: a full region keeps its keys in use through a join and a rolling restart",
+          "[sim][campaign]") {
   // With a paused joiner, two joiners, a drain after a join, and a stub that is forgotten during its fetch.
   for (const std::uint64_t seed : {3U, 4U, 9U, 62U, 110U, 640U, 657U}) {
     INFO("seed " << seed);
@@ -36,7 +37,7 @@ TEST_CASE("calls: the promises hold in the races of a restart", "[sim]") {
   CHECK_NOTHROW(geolru::sim::check_calls(seed, nullptr));
 }
 
-TEST_CASE("calls: keys in use survive the races of a hand-over", "[sim]") {
+TEST_CASE("calls: keys in use survive the races of a hand-over", "[sim][campaign]") {
   const auto [seed, race] = GENERATE(table<std::uint64_t, std::string>({
       {1794, "a write is on its way to a node that begins to drain"},
       {414, "a key is written during the walk"},

@@ -38,7 +38,7 @@ TEST_CASE("slow link: the erases of a writer that restarts during the backlog do
 }
 
 TEST_CASE("slow link: an erase that has left the proxy's ring comes with the value that replaced it",
-          "[sim]") {
+          "[sim][campaign]") {
   CHECK_NOTHROW(check_slow_link(SlowLink::draw(341546104), nullptr));
 }
 
@@ -51,7 +51,7 @@ TEST_CASE("slow link: a detour through a third region settles", "[sim]") {
   CHECK(check_slow_link({.fault = detour, .regions = 3, .load_percent = 70}, nullptr).checked > 10);
 }
 
-TEST_CASE("slow link: a detour settles beside the sweep of rows", "[sim]") {
+TEST_CASE("slow link: a detour settles beside the sweep of rows", "[sim][campaign]") {
   CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(6000577U, 6009841U, 11000545U)), nullptr));
 }
 
@@ -69,7 +69,7 @@ TEST_CASE("slow link: a large session never goes missing", "[sim]") {
   CHECK_NOTHROW(check_slow_link(shape, nullptr));
 }
 
-TEST_CASE("slow link: the large sessions of a writer that crashes cross once", "[sim]") {
+TEST_CASE("slow link: the large sessions of a writer that crashes cross once", "[sim][campaign]") {
   Faults faults = Faults::none(GENERATE(range(0U, 48U)));
   CAPTURE(faults.seed);
   faults.regions = 2;

@@ -37,7 +37,7 @@ Faults members_of(std::uint64_t seed) {
 
 }  // namespace
 
-TEST_CASE("cluster: invariants hold under faults, and replicas agree soon after them", "[sim]") {
+TEST_CASE("cluster: invariants hold under faults, and replicas agree soon after them", "[sim][campaign]") {
   const auto wanted = seeds();
   const auto seed = GENERATE_COPY(range(wanted.first, wanted.second + 1));
   INFO("replay: geolru-sim --seed " << seed << "\n" << Faults::swarm(seed).describe());
@@ -46,7 +46,7 @@ TEST_CASE("cluster: invariants hold under faults, and replicas agree soon after 
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
+TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim][campaign]") {
   const std::uint64_t seed =
       GENERATE(12405ull,      // A queued erase was forgotten, and an older version was sent for it.
                13534ull,      // A sender doubted its values by the floor of its own writes.
@@ -65,7 +65,7 @@ TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
   REQUIRE(outcome.tally.back() == Tally::value_type{kept_flapping, 0});
 }
 
-TEST_CASE("swarm: seeds that once showed a fault beside bystanders, zones or deploys", "[sim]") {
+TEST_CASE("swarm: seeds that once showed a fault beside bystanders, zones or deploys", "[sim][campaign]") {
   const std::uint64_t seed =
       GENERATE(1358ull,  // A fetched value was overwritten by a stub before its caller woke.
                1885ull,  // A node forgot uncovered stubs, and resynced with a peer that adopted its horizon.
@@ -78,7 +78,7 @@ TEST_CASE("swarm: seeds that once showed a fault beside bystanders, zones or dep
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim]") {
+TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim][campaign]") {
   Faults faults = Faults::swarm(172);
   turn(faults, "zones=0,deploys=0");
   const Outcome outcome = run(faults);
@@ -86,7 +86,7 @@ TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim]"
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim]") {
+TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim][campaign]") {
   const Outcome outcome = run(Faults::swarm(
       GENERATE(396576490ULL,     // The link that carries the detour is reset.
                437439677ULL,     // Each push takes longer than its link lasts.
@@ -96,7 +96,7 @@ TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim]") 
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim]") {
+TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim][campaign]") {
   const Outcome outcome = run(
       Faults::swarm(GENERATE(933305287ULL,     // A whole region leaves, and starts again behind a cut.
                              933549686ULL,     // The relay between two nodes that only dial crashes.
@@ -108,7 +108,8 @@ TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim]") {
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: a load behind a faster clock's erase hides a confirmed erase only briefly", "[sim]") {
+TEST_CASE("swarm: a load behind a faster clock's erase hides a confirmed erase only briefly",
+          "[sim][campaign]") {
   const Outcome outcome = run(Faults::swarm(GENERATE(769309231ULL, 933304788ULL)));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
@@ -121,32 +122,36 @@ TEST_CASE("swarm: a member forgets nothing above its watermarks for a catch-up t
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: a full neighbour declines the idle values that a draining node's snapshot keeps", "[sim]") {
+TEST_CASE("swarm: a full neighbour declines the idle values that a draining node's snapshot keeps",
+          "[sim][campaign]") {
   const Outcome outcome = run(Faults::swarm(341545987));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: a former relay passes on no watermark of a writer that now streams to everyone", "[sim]") {
+TEST_CASE("swarm: a former relay passes on no watermark of a writer that now streams to everyone",
+          "[sim][campaign]") {
   const Outcome outcome = run(Faults::swarm(224716609));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: a follower that is frozen before its first link does not date its sets later", "[sim]") {
+TEST_CASE("swarm: a follower that is frozen before its first link does not date its sets later",
+          "[sim][campaign]") {
   const Outcome outcome = run(Faults::swarm(224716118));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a member that was stopped during a cut delivers its unsent values from its snapshot",
-          "[sim]") {
+          "[sim][campaign]") {
   const Outcome outcome = run(Faults::swarm(224716523));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: a confirmation reports a joiner that is cut off, because it admits itself", "[sim]") {
+TEST_CASE("swarm: a confirmation reports a joiner that is cut off, because it admits itself",
+          "[sim][campaign]") {
   const Outcome outcome = run(Faults::swarm(GENERATE(646965830ULL, 646966641ULL)));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
@@ -164,7 +169,7 @@ TEST_CASE("swarm: a watermark from the far future does not delay later writes", 
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[sim]") {
+TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[sim][campaign]") {
   const std::uint64_t seed = GENERATE(
       332367439ull,  // A write came after its node had crashed, superseded another, and was forgotten at once.
       2887ull,       // A node loaded on, a value came, and it got a new right to load.
@@ -184,7 +189,7 @@ TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[s
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: a cluster agrees though a node is an outlier on and off", "[sim]") {
+TEST_CASE("swarm: a cluster agrees though a node is an outlier on and off", "[sim][campaign]") {
   // About one run in 400 of this shape ends so. If a change of timing moves it, try other values of `seed`.
   Faults faults = members_of(49230);
   faults.seed = 125;
@@ -194,7 +199,7 @@ TEST_CASE("swarm: a cluster agrees though a node is an outlier on and off", "[si
   REQUIRE(outcome.tally.back() == Tally::value_type{kept_flapping, 1});
 }
 
-TEST_CASE("simulator: a seed is the same run every time", "[sim]") {
+TEST_CASE("simulator: a seed is the same run every time", "[sim][campaign]") {
   const auto seed = GENERATE(std::uint64_t{1}, std::uint64_t{17}, std::uint64_t{40});
   const SeedOptions brief{.quiet_for = 5s};
   const Outcome once = run(swarm_for(seed, 20s), brief);
@@ -204,7 +209,7 @@ TEST_CASE("simulator: a seed is the same run every time", "[sim]") {
   REQUIRE(run(swarm_for(seed + 1, 20s), brief).transcript != once.transcript);
 }
 
-TEST_CASE("simulator: writing the transcript changes nothing", "[sim]") {
+TEST_CASE("simulator: writing the transcript changes nothing", "[sim][campaign]") {
   const SeedOptions brief{.quiet_for = 5s};
   SeedOptions told = brief;
   std::ostringstream text;
@@ -280,7 +285,7 @@ TEST_CASE(
   REQUIRE(world.network().traffic()[{0, 1}].bytes - before < bytes * 11 / 10);
 }
 
-TEST_CASE("shrink: a failing run gets smaller and fails in the same way", "[sim]") {
+TEST_CASE("shrink: a failing run gets smaller and fails in the same way", "[sim][campaign]") {
   Faults faults = Faults::swarm(4);
   faults.records_lost = 200;
   unsigned tries = 0;
@@ -311,7 +316,7 @@ TEST_CASE("shrink: what does not fail is left alone, and changes are read strict
   REQUIRE(changed.skew_max == 12ms);
 }
 
-TEST_CASE("crossing: in a healthy cluster a write enters each other region once", "[sim][slow]") {
+TEST_CASE("crossing: in a healthy cluster a write enters each other region once", "[sim][slow][campaign]") {
   Plan plan;
   plan.seed = 11;
   plan.regions = {"us-east", "eu-west", "ap-northeast"};
@@ -332,7 +337,7 @@ Plan under_pressure() {
 }
 
 // Nobody closes the last writes of a dead node. Once the others forgot them, each lacked writes in the eyes of all.
-TEST_CASE("crash: a node that dies delays no write of the others later", "[sim][slow]") {
+TEST_CASE("crash: a node that dies delays no write of the others later", "[sim][slow][campaign]") {
   Plan plan = under_pressure();
   plan.duration = 240s;
   plan.crashes = {{.node = "us-east-1", .at = 30s}};
@@ -346,7 +351,7 @@ TEST_CASE("crash: a node that dies delays no write of the others later", "[sim][
 }
 
 // Its writes were passed on again whenever one that had long been closed came back.
-TEST_CASE("crash: soon after it all is quiet", "[sim][slow]") {
+TEST_CASE("crash: soon after it all is quiet", "[sim][slow][campaign]") {
   Plan plan = under_pressure();
   plan.load.ttl = 600s;
   // Each link pushes a dead writer's last writes once, at its first digest. The seed decides how late those come.
@@ -361,7 +366,7 @@ TEST_CASE("crash: soon after it all is quiet", "[sim][slow]") {
 }
 
 // The two empty nodes caught up with each other, and waited for each other to tell what other regions had forgotten.
-TEST_CASE("restart: a region that begins with nothing hears of the others at once", "[sim][slow]") {
+TEST_CASE("restart: a region that begins with nothing hears of the others at once", "[sim][slow][campaign]") {
   Plan plan = under_pressure();
   plan.warm_up = 130s;
   plan.duration = 5s;

@@ -5,7 +5,7 @@
 
 using namespace geolru::sim;
 
-TEST_CASE("unfit: a half-broken member loses no more than a dead one", "[sim]") {
+TEST_CASE("unfit: a half-broken member loses no more than a dead one", "[sim][campaign]") {
   const unsigned fault = GENERATE(range(0U, unfit_faults));
   const unsigned seed = GENERATE(range(0U, 4U));
   INFO("fault " << fault << ", seed " << seed);

@@ -15,10 +15,11 @@ class Block:
     <!-- file: NAME -->     the block is a file of the page's directory, which commands below may use
     <!-- prints -->         a `text` block: its lines are in the output of the last commands, in this order
     <!-- not run: WHY -->   nobody can run it in a test
+    <!-- campaign -->       a long simulation, which needs no other block; only `tests/run ci` runs it
     """
     line: int       # of its first line of text, from 1
     language: str
-    directive: str  # empty, "file", "prints" or "not run"
+    directive: str  # empty, "file", "prints", "not run" or "campaign"
     argument: str
     text: str
 
@@ -68,9 +69,9 @@ class Page:
                 fence = Block(number + 1, language, *directive, "")
                 directive = ("", "")
                 continue
-            if match := re.fullmatch(r"<!-- (file|prints|not run)(?:: (.+))? -->", line):
+            if match := re.fullmatch(r"<!-- (file|prints|not run|campaign)(?:: (.+))? -->", line):
                 directive = (match[1], match[2] or "")
-                if (match[1] == "prints") != (not match[2]):
+                if (match[1] in ("prints", "campaign")) != (not match[2]):
                     self.problems.append((number, f"no such comment: {line}"))
                 continue
             if directive[0]:
@@ -85,6 +86,15 @@ class Page:
             self.prose.append((number, line))
         if fence is not None:
             self.problems.append((fence.line - 1, "a block without an end"))
+
+    def keep_blocks(self, of_campaigns):
+        """Keeps either the campaigns and their output, or all other blocks."""
+        kept, is_campaign = [], False
+        for block in self.blocks:
+            is_campaign = block.directive == "campaign" or is_campaign and block.directive == "prints"
+            if is_campaign == of_campaigns:
+                kept.append(block)
+        self.blocks = kept
 
     def anchors(self):
         """Those that lead to the same place on GitHub and on the site."""

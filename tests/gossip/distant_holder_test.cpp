@@ -69,7 +69,8 @@ struct DistantHolder {
   }
 };
 
-TEST_CASE("distant holder: its value is found, although another node of its region freezes or dies") {
+TEST_CASE("distant holder: its value is found, although another node of its region freezes or dies",
+          "[campaign]") {
   const std::uint64_t seed = GENERATE(0U, 4U);
   const std::size_t caller = GENERATE(0U, 1U, 2U), victim = GENERATE(1U, 2U);
   const bool is_killed = GENERATE(false, true);

@@ -463,7 +463,8 @@ TEST_CASE("handshake: too many silent connections drop their own host's oldest, 
   CHECK_FALSE(same_host.hung_up);  // those that have greeted do not count
 }
 
-TEST_CASE("handshake: a host that holds all connections there may be locks no other out", "[handshake]") {
+TEST_CASE("handshake: a host that holds all connections there may be locks no other out",
+          "[handshake][campaign]") {
   Wires wires;
   auto& a = wires.add();
   std::vector<Wires::Stranger*> crowd;

@@ -148,7 +148,8 @@ TEST_CASE("loops: a fresh node to which nobody streams asks for what it lacks al
 }
 
 // Nobody can close the last writes of a dead node. Once they are forgotten, each node is behind all others.
-TEST_CASE("loops: the death of a node that wrote does not empty the others later", "[loops][slow]") {
+TEST_CASE("loops: the death of a node that wrote does not empty the others later",
+          "[loops][slow][campaign]") {
   for (const bool dies : {false, true}) {
     Wires wires;
     auto& a = wires.add();
@@ -199,7 +200,8 @@ TEST_CASE("loops: a node whose clock is ahead does not offer for ever what its p
 }
 
 // Of more origins than it can know, each resync makes it forget some whose floors the peer has told.
-TEST_CASE("loops: a node that knows of too many origins does not resync again and again", "[loops][slow]") {
+TEST_CASE("loops: a node that knows of too many origins does not resync again and again",
+          "[loops][slow][campaign]") {
   Wires wires;
   auto& node = wires.add();
   auto& other = wires.stranger(node);

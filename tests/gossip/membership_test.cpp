@@ -187,7 +187,7 @@ TEST_CASE("membership: short messages about ever new lives cost no look at all m
 }
 
 TEST_CASE("membership: five thousand lives in a minute keep nobody out, and nodes come to agree",
-          "[membership][slow]") {
+          "[membership][slow][campaign]") {
   Wires wires;
   auto& a = wires.add();
   auto& b = wires.add(joining({&a}));
@@ -339,7 +339,8 @@ Ms joining_time(std::uint64_t dead) {
 
 }  // namespace
 
-TEST_CASE("membership: a thousand dead members delay a joiner by less than a second", "[membership]") {
+TEST_CASE("membership: a thousand dead members delay a joiner by less than a second",
+          "[membership][campaign]") {
   const Ms alone = joining_time(0);
   const Ms among_dead = joining_time(1'000);
   INFO(alone.count() << " ms, and " << among_dead.count() << " ms among the dead");

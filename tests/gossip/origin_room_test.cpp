@@ -62,7 +62,8 @@ TEST_CASE("origins: a full table drops rows of strangers, then of members that a
   CHECK(watermarks.all() == Stamps{{Origin{3}, Hlc{3}}, {Origin{4}, Hlc{4}}});
 }
 
-TEST_CASE("origins: closes of any number of made-up origins lock no member out", "[origins][slow]") {
+TEST_CASE("origins: closes of any number of made-up origins lock no member out",
+          "[origins][slow][campaign]") {
   Wires wires;
   auto& a = wires.add();
   auto& stranger = wires.stranger(a);

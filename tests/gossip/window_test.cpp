@@ -83,7 +83,7 @@ std::vector<std::pair<const char*, Message>> wishes(const Wires& wires, Wires::N
 }  // namespace
 
 TEST_CASE("window: a peer that asks for ever and reads nothing costs a bound, and is answered when it reads",
-          "[window]") {
+          "[window][campaign]") {
   Wires wires;
   Wires::Node& node = wires.add(roomy());
   fill(wires, node);

@@ -93,8 +93,8 @@ def lint(plan):
 
 @step("default")
 def gcc(plan):
-    """all tests, built by g++ in build/"""
-    plan.folder("build").test()
+    """all tests but the campaigns, built by g++ in build/"""
+    plan.folder("build").test(lambda labels: "campaign" not in labels)
     plan.folder("build").build()
 
 
@@ -176,7 +176,13 @@ def swarm(plan):
     plan.check(*swarm_command(plan.seed, 100), Load.ALL_CPUS, plan.folder("build").build("demo/geolru-sim"))
 
 
-@step("default")
+@step("ci")
+def campaigns(plan):
+    """the sweeps of seeds, the soaks and the manual's long simulations"""
+    plan.folder("build").test(lambda labels: "campaign" in labels)
+
+
+@step("ci")
 def models(plan):
     """small models of the protocol"""
     arguments = {"loads.py": "3000"}

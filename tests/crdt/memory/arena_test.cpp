@@ -168,7 +168,8 @@ TEST_CASE("arena: a small one does not give back what it needs again at once", "
   CHECK(owner.arena().held_bytes() == held);
 }
 
-TEST_CASE("arena: sizes may change, and what is held stays below 1.15 times the capacity", "[arena]") {
+TEST_CASE("arena: sizes may change, and what is held stays below 1.15 times the capacity",
+          "[arena][campaign]") {
   CAPTURE(seed());
   std::mt19937_64 random{seed()};
   const std::size_t capacity = 64 * mib;

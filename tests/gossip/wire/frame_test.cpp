@@ -72,7 +72,7 @@ TEST_CASE("frames: byte by byte they come out whole", "[wire]") {
   CHECK(reader.error().empty());
 }
 
-TEST_CASE("frames: cut anywhere and taken out late, they come out whole", "[wire]") {
+TEST_CASE("frames: cut anywhere and taken out late, they come out whole", "[wire][campaign]") {
   const auto seed = GENERATE(range(std::uint64_t{0}, std::uint64_t{200}));
   INFO("seed " << seed);
   std::mt19937_64 random{seed};

@@ -155,7 +155,7 @@ TEST_CASE("hostile: every truncation is rejected", "[wire]") {
   }
 }
 
-TEST_CASE("hostile: every flipped bit is rejected or harmless", "[wire]") {
+TEST_CASE("hostile: every flipped bit is rejected or harmless", "[wire][campaign]") {
   for (const Message& message : samples::all()) {
     INFO(samples::Text{message}.str());
     for (const Words& words : {words_of(message), sent_words(message)}) {
@@ -169,7 +169,7 @@ TEST_CASE("hostile: every flipped bit is rejected or harmless", "[wire]") {
   }
 }
 
-TEST_CASE("hostile: many changes at once are rejected or harmless", "[wire]") {
+TEST_CASE("hostile: many changes at once are rejected or harmless", "[wire][campaign]") {
   const auto seed = GENERATE(range(std::uint64_t{0}, std::uint64_t{200}));
   INFO("seed " << seed);
   std::mt19937_64 random{seed};
