@@ -83,6 +83,7 @@ def conventions(plan):
     plan.check("the checks of the documentation can fail", "tests/docs/run --self-test", Load.ONE_CPU)
     plan.check("the mutants match the code", "tools/mutants/run --check", Load.ONE_CPU)
     plan.check("the runner itself", "python3 tests/runner/self_test.py", Load.ONE_CPU)
+    plan.check("messages about missing tools", "tests/missing-tools", Load.ONE_CPU, count=by_last_line)
 
 
 @step("ci")
