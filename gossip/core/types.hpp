@@ -106,7 +106,7 @@ struct FetchRequest {
   LoaderTime load_time = std::nullopt;
   bool is_for_call = false;  ///< An atomic call waits, so the FetchEnded stays within the engine.
   KeyKind kind = KeyKind::none;
-  bool is_look = false;  ///< A follower's plain `get`: the member answers without waiting for other nodes.
+  bool is_look = false;  ///< A follower's plain `get`: only the own region is awaited, whatever the reach.
   Ms patience{};         ///< The caller accepts answers for this long, if that exceeds `fetch_timeout`.
   /// True for a plain fetch of a caller with `confirm_writes`. It need not find a write that is on its way.
   bool expects_confirmed = false;

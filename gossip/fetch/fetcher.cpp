@@ -57,14 +57,15 @@ void Fetcher::serve(Now now, Waiter waiter) {
     adopt_denials(now, request.hash, *fetching);
   fetching->question.kind = request.kind;
   policy_.count(request.kind);
-  waiter.radius = policy_.radius_of(request, fetching->question, sources_.has_large_region());
+  const Ms radius = policy_.radius_of(request, fetching->question, sources_.has_large_region());
+  waiter.radius = request.is_look ? within_region : radius;
   fetching->may_probe = fetching->may_probe || request.reach == Reach::automatic;
   if (request.purpose != FetchRequest::Purpose::background) fetching->waiters.push_back(waiter);
   // A fetch is prolonged only once, so that overlapping callers do not keep it on sources that have failed.
   if (request.patience > options_.fetch_timeout && !std::exchange(fetching->is_prolonged, true))
     fetching->give_up_at = std::max(fetching->give_up_at, waiter.give_up_at);
-  if (fetching->is_prolonged) timers_.schedule_by(Timer::fetches, waiter.give_up_at);
-  extend(now, request.hash, *fetching, waiter.radius, waiter.give_up_at);
+  if (fetching->is_prolonged || request.is_look) timers_.schedule_by(Timer::fetches, waiter.give_up_at);
+  extend(now, request.hash, *fetching, radius, waiter.give_up_at);
 }
 
 /// Returns null if no value is wanted or too many fetches run. The caller must extend() a new fetch.
@@ -235,7 +236,7 @@ void Fetcher::on_transferred(Now now, const Transfers::Ended& transfer) {
     } else if (std::exchange(reader.is_chasing, true)) {
       release(now, reader, false);
     } else {
-      reader.give_up_at = now.steady + options_.fetch_timeout;
+      if (!reader.request.is_look) reader.give_up_at = now.steady + options_.fetch_timeout;
       serve(now, reader);
     }
   }
@@ -260,9 +261,11 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   end_region_search(now, hash, fetching);
 }
 
-/// Ends the waits that are over before a prolonged fetch is.
-void Fetcher::release_overdue(Now now, Fetching& fetching) {
+/// Ends the waits that are over before their fetch is: all those of a prolonged fetch, and every look.
+void Fetcher::release_overdue(Now now, crdt::KeyHash hash, Fetching& fetching) {
+  const bool outlasts_all = fetching.is_prolonged && !is_chasing(now, hash);
   std::erase_if(fetching.waiters, [&](const Waiter& waiter) {
+    if (!outlasts_all && !waiter.request.is_look) return false;
     const bool is_over = now.steady >= waiter.give_up_at;
     is_over ? release(now, waiter, false, &fetching) : timers_.schedule_by(Timer::fetches, waiter.give_up_at);
     return is_over;
@@ -286,7 +289,7 @@ void Fetcher::release(Now now, const Waiter& waiter, bool found, Fetching* fetch
     lost_.erase(request.hash);
     if (fetching != nullptr && !record.block && !is_unavailable) lost_[request.hash] = fetching->version;
   }
-  const bool is_open = waiter.only_reads() && !store_.serves(record, now.wall) &&
+  const bool is_open = waiter.only_reads() && !request.is_look && !store_.serves(record, now.wall) &&
                        locate(now, waiter, fetching) != Whereabouts::absent;
   output(request, {.hash = request.hash,
                    .found = found,
@@ -310,7 +313,7 @@ void Fetcher::on_tick(Now now) {
     if (const Transfer* const transfer = transfers_.pinned(hash);
         transfer != nullptr && is_chasing(now, hash))
       fetching.give_up_at = std::max(fetching.give_up_at, transfer->progress_at + options_.fetch_timeout);
-    if (fetching.is_prolonged && !is_chasing(now, hash)) release_overdue(now, fetching);
+    release_overdue(now, hash, fetching);
     if (now.steady >= fetching.give_up_at) {
       for (const Fetching::Attempt& attempt : fetching.attempts) {
         if (!attempt.answered) sources_.on_timeout(attempt.source.link);

@@ -167,7 +167,7 @@ class Fetcher : Component {
   void release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end(Now now, crdt::KeyHash hash, bool found);
   [[nodiscard]] Whereabouts locate(Now now, const Waiter& waiter, Fetching* fetching);
-  void release_overdue(Now now, Fetching& fetching);
+  void release_overdue(Now now, crdt::KeyHash hash, Fetching& fetching);
   [[nodiscard]] Whereabouts locate_in_sources(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
                                               crdt::Version version);
   void release(Now now, const Waiter& waiter, bool found, Fetching* fetching = nullptr);

@@ -25,7 +25,7 @@ struct Erase {
   std::vector<crdt::KeyHash> hashes;  ///< Erased in order. A hash may also stand for a tag or a clear.
 };
 struct Read {
-  bool is_look = false;  ///< The member answers from its memory, without waiting for other nodes.
+  bool is_look = false;  ///< The member answers without waiting for other regions.
   KeyKind kind{};
   FetchPurpose purpose{};
   LoaderTime load_time = std::nullopt;

@@ -21,8 +21,7 @@ struct Miss {
   FetchOptions options = {};
   crdt::BlockRef* block = nullptr;  ///< If not null, receives the entry of the result, even a negative one.
   bool takes_hash = false;
-  /// Used only on a follower. If true, the member that serves the follower answers from its own memory,
-  /// without waiting for other nodes.
+  /// Used only on a follower. If true, its member answers without waiting for other regions.
   bool is_look = false;
   bool* is_unreachable = nullptr;  ///< If not null, receives `Checked::is_unreachable`.
 

@@ -6,7 +6,7 @@
 
 namespace geolru {
 
-/// Returns the entry that the follower or its member holds, or null.
+/// Returns the entry that the follower or its region holds, or null.
 class Looking {
  public:
   using Result = crdt::BlockRef;

@@ -95,7 +95,7 @@ class FollowerRole final : public Role {
     return core_.held.is_unexpired(*ended.record.block);
   }
 
-  /// Sends the request of `Cache::get`. If the member lacks the value, it fetches it in the background.
+  /// Sends the request of `Cache::get`, and does not wait for the answer.
   void fetch_in_background(std::string_view key) override {
     if (!core_.background_fetches.may_ask(core_.store.hash(key), core_.port.steady())) return;
     const gossip::FetchRequest request =

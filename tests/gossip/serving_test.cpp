@@ -245,5 +245,28 @@ TEST_CASE("serving: a follower's hits keep their key in a full member, whatever 
   CHECK(wires.get(fleet.member, "hot") == "v");
 }
 
+TEST_CASE("serving: a look awaits the region for at most fetch_timeout, and no other region", "[follow]") {
+  Wires wires;
+  const bool is_near = GENERATE(true, false), is_frozen = GENERATE(false, true);
+  Wires::Node& member = wires.add(Served::serving());
+  Wires::Node& holder = wires.add(joining({&member}, in_region(is_near ? "default" : "far")));
+  Setup following = joining({&member});
+  following.engine.follows = true;
+  Wires::Node& follower = wires.add(following, Wires::Listens::no);
+  wires.run(5s);
+  for (int i = 0; i < 300; ++i) {
+    wires.set(member, std::to_string(i), "v");
+    wires.run(10ms);
+  }
+  REQUIRE(wires.get(member, "0") == "-");
+  wires.stall(holder, member, is_frozen);
+  wires.fetch(follower, "0", {.id = FetchId{1}, .is_look = true});
+  wires.fetch(member, "0", {.id = FetchId{2}, .reach = Reach::region, .patience = 5s});
+  wires.run(is_near && is_frozen ? EngineOptions{}.fetch_timeout + 10ms : 10ms);
+  REQUIRE(follower.fetched.size() == 1);
+  CHECK(follower.fetched[0].found == (is_near && !is_frozen));
+  CHECK(wires.get(member, "0") == (is_frozen ? "-" : "v"));
+}
+
 }  // namespace
 }  // namespace geolru::gossip

@@ -9,6 +9,7 @@
 #include <array>
 #include <deque>
 #include <future>
+#include <map>
 #include <set>
 #include <stdexcept>
 #include <thread>
@@ -267,6 +268,50 @@ TEST_CASE("roles: every call on every state of a key has the local result, or a 
     }
   }
   for (const Difference& row : differences) check_is_needed(row);
+}
+
+TEST_CASE("roles: a follower's reads have the local result when the members are full", "[lib][net]") {
+  Cache local;
+  Options options{.capacity_entries = 400,
+                  .listen = "127.0.0.1:0",
+                  .fetch_timeout = 30s,
+                  .confirm_writes = true,
+                  .serve_followers = true};
+  std::deque<Cache> members;
+  for (int i = 0; i < 3; ++i, options.serve_followers = false) {
+    REQUIRE(members.emplace_back(options).wait_ready(60s));
+    options.seeds.push_back("127.0.0.1:" + std::to_string(Inspector::loop(members.back()).port()));
+  }
+  Cache follower{{.seeds = {options.seeds[0]}, .fetch_timeout = 30s, .follow = true}};
+  REQUIRE(follower.wait_ready(60s));
+
+  // Writes new keys until the follower's member lacks one that a neighbour holds.
+  int written = 0;
+  const auto key_held_elsewhere = [&] {
+    std::string key;
+    REQUIRE(eventually([&] {
+      key = std::to_string(written++);
+      for (Cache* each : {&local, &members[1]}) each->set(key, "row " + key, 1h);
+      return !members[0].peek(key) && members[1].peek(key);
+    }));
+    return key;
+  };
+  using Read = std::function<bool(Cache&, const std::string&)>;
+  const std::map<std::string, Read> reads{
+      {"get", [](Cache& cache, auto& key) { return cache.get(key) == "row " + key; }},
+      {"get_many",
+       [](Cache& cache, auto& key) {
+         return cache.get_many({key, "none"})[0] == "row " + key;
+       }},
+      {"read", [](Cache& cache, auto& key) { return cache.read(key, [](std::string_view) {}); }},
+      {"contains", [](Cache& cache, auto& key) { return cache.contains(key); }},
+      {"ttl", [](Cache& cache, auto& key) { return cache.ttl(key).value_or(0s) > 50min; }}};
+  for (const auto& read : reads) {
+    for (const std::string& key : {key_held_elsewhere(), std::string{"absent"}}) {
+      INFO(read.first << " of " << key);
+      CHECK(read.second(follower, key) == read.second(local, key));
+    }
+  }
 }
 
 }  // namespace

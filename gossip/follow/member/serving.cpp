@@ -192,13 +192,14 @@ void Serving::read(Now now, const Follower& follower, const FollowerCall& call, 
                          ((!links_.empty() && store_.wanted(call.hash, now.wall)) ||
                           (!errand.is_look && fetcher_.locate(now, call.hash) == Whereabouts::unreachable));
   const bool is_patient = !errand.is_look && follower.version >= protocol_version_of_patient_reads;
-  const bool waits = may_fetch && !errand.is_look;
+  const bool waits = may_fetch && !(errand.is_look && fetcher_.locate(now, call.hash) == Whereabouts::absent);
   const FetchRequest request{.hash = call.hash,
                              .id = FetchId{number},
                              .reach = call.terms.reach,
                              .purpose = waits ? errand.purpose : FetchRequest::Purpose::background,
                              .load_time = errand.load_time,
                              .kind = errand.kind,
+                             .is_look = errand.is_look,
                              .patience = is_patient ? call.terms.timeout : Ms::zero(),
                              .expects_confirmed = call.terms.confirms};
   if (!waits) answer_with_value(now, number);

@@ -173,15 +173,18 @@ class GEOLRU_API Cache {
 
   /// Returns the value of `key`. On a miss, waits up to `Options::fetch_timeout` for the nodes that hold the
   /// key, and calls no loader. Use `fetch` for values that are only ever `set`, such as sessions: once the
-  /// nodes of a region are full, each holds only some of the keys, and `get` misses the rest. A fetched value
-  /// counts as a miss and in `Stats::fetches_found`. `Options::reach` decides whether the call also waits for
-  /// other regions.
+  /// nodes of a region are full, each holds only some of the keys, and a member's `get` misses the rest. A
+  /// fetched value counts as a miss and in `Stats::fetches_found`. `Options::reach` decides whether the call
+  /// also waits for other regions.
   [[nodiscard]] std::optional<Value> fetch(std::string_view key);
   [[nodiscard]] std::optional<Value> fetch(std::string_view key, FetchOptions options);
 
-  /// Returns the value of `key` and marks it as used, or returns nullopt on a miss. After a miss, the cache
-  /// fetches the value in the background from the nearest node that holds it. A follower's miss waits for its
-  /// member. With `Options::loader`, a miss waits for the fetch and then calls the loader, like `get_or_load`.
+  /// Returns the value of `key` and marks it as used, or returns nullopt on a miss.
+  ///   - A member reads only its own memory, and never waits. It fetches a missed value in the background.
+  ///     While it joins, and once its memory is full, it thus misses keys that `fetch` finds.
+  ///   - A follower finds every key that its region holds. Its member waits up to `Options::fetch_timeout` for
+  ///     the neighbours, and asks other regions in the background.
+  ///   - With `Options::loader`, a miss waits for the fetch and then calls the loader, like `get_or_load`.
   [[nodiscard]] std::optional<Value> get(std::string_view key);
 
   // -- More ways to read --------------------------------------------------------------------------------
