@@ -44,4 +44,13 @@ void FailureLog::note_ttl_cut(crdt::Ms ttl, crdt::Ms max_ttl) {
   port_.log({gossip::Severity::warning, line.text()});
 }
 
+void FailureLog::note_bad_options(std::string_view mistake) {
+  if (has_met_bad_options_.exchange(true)) return;
+  const gossip::Words line{
+      "a loaded value is returned but not stored, because of its options (see loads_not_stored; logged "
+      "once): ",
+      gossip::Quoted{mistake}};
+  port_.log({gossip::Severity::warning, line.text()});
+}
+
 }  // namespace geolru

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <exception>
+#include <string_view>
 
 #include "gossip/transport/port.hpp"
 
@@ -26,13 +27,15 @@ class FailureLog {
   [[nodiscard]] bool is_source_behind() const { return port_.wall() < source_behind_until_.load(); }
   /// Logs the first TTL that is cut to `max_ttl`.
   void note_ttl_cut(crdt::Ms ttl, crdt::Ms max_ttl);
+  /// Logs the first mistake in the options of a loaded value.
+  void note_bad_options(std::string_view mistake);
   /// Logs nothing from now on.
   void mute() { next_line_at_ = crdt::WallMs::max(); }
 
  private:
   gossip::Port& port_;
   std::atomic<crdt::WallMs> next_line_at_{}, source_behind_until_{};
-  std::atomic<bool> has_cut_ttl_{false};
+  std::atomic<bool> has_cut_ttl_{false}, has_met_bad_options_{false};
 };
 
 }  // namespace geolru

@@ -99,10 +99,6 @@ TEST_CASE("async: each way in which a loader fails reaches all callers, and the 
     promises.next().set_value(std::string((8 << 20) + 1, 'x'));
     expected = "a value has at most";
   }
-  SECTION("a bad TTL") {
-    promises.next().set_value(Loaded{"v", {.ttl = 0s}});
-    expected = "SetOptions::ttl";
-  }
   const Texts got = results.await(2);
   REQUIRE(got.size() == 2);
   CHECK(mentions(got[0], expected));

@@ -291,13 +291,45 @@ TEST_CASE("entry options: a bad one is refused by name", "[lib]") {
       {"empty_ttl", {.empty_ttl = -1s}},
       {"tags", {.tags = {"1", "2", "3", "4", "5", "6", "7", "8", "9"}}}};
   for (const auto& bad : of_call) {
-    const auto loader = [&](std::string_view) { return Loaded{"v", bad.second}; };
     CHECK(refusal([&] { cache.set("k", "v", bad.second); }).find(bad.first) != std::string::npos);
     CHECK(refusal([&] { cache.get_or_load("k", no_row, bad.second); }).find(bad.first) != std::string::npos);
-    if (bad.first != "empty_ttl")
-      CHECK(refusal([&] { cache.get_or_load("k", loader); }).find(bad.first) != std::string::npos);
   }
   CHECK_FALSE(cache.contains("k"));
+}
+
+TEST_CASE("entry options: a loaded value with a bad one is returned, not stored, and logged once", "[lib]") {
+  const std::multimap<std::string, SetOptions> by_logged_name{
+      {"", {.ttl = 0s}},
+      {"", {.ttl = -1s}},
+      {"refresh_after", {.refresh_after = 0s}},
+      {"stale_if_error", {.stale_if_error = 24h}},
+      {"source_lag", {.source_lag = -1s}},
+      {"tags", {.tags = {"1", "2", "3", "4", "5", "6", "7", "8"}}}};
+  for (const auto& bad : by_logged_name) {
+    Lines lines;
+    Results results;
+    Promises promises;
+    std::optional<Cache> cache{Options{.log = [&](LogLevel level, std::string_view text) {
+      if (level == LogLevel::warning) lines.emplace_back(text);
+    }}};
+    const Loaded loaded{"v", bad.second};
+    const SetOptions of_call{.tags = {"of the call"}};
+    const auto load_one = [&](std::string_view) { return Loaded{loaded}; };
+    const auto load_two = [&](KeySpan) {
+      return std::map<std::string, Loaded>{{"k", loaded}, {"good", {"v"}}};
+    };
+    CHECK(shown(cache->get_or_load("k", load_one, of_call)) == "v");
+    CHECK(shown(cache->get_or_load_many({"k", "good"}, load_two, of_call)[0]) == "v");
+    for (int i = 0; i < 2; ++i) cache->get_or_load_async("k", promises.loader(), results.callback(), of_call);
+    promises.next().set_value(loaded);
+    CHECK(results.await(2) == Lines{"v", "v"});
+    CHECK_FALSE(cache->contains("k"));
+    CHECK(cache->contains("good"));
+    CHECK(cache->stats().loads_not_stored == 3);
+    cache.reset();
+    CHECK(lines.size() == (bad.first.empty() ? 0U : 1U));
+    for (const std::string& line : lines) CHECK(line.find(bad.first) != std::string::npos);
+  }
 }
 
 }  // namespace
