@@ -309,6 +309,7 @@ void MemberEngine::on_gossip_round(Now now) {
   // on_round() also updates this time in the store, but on_round() does not run while the node has no links.
   store_.set_applied_before(cluster_.freshness.applied_before(now));
   cluster_.ownership.warn_of_large_zone(now);
+  distance_watch_.on_tick(now);
   if (outbox_.take_cut_value()) {
     outbox_.log(
         now, Severity::error, Topic::ttl_cut, std::string_view{},

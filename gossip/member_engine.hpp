@@ -2,6 +2,7 @@
 // order of their construction, and each knows only those before it. Not thread-safe.
 #pragma once
 
+#include "gossip/cluster/distance_watch.hpp"
 #include "gossip/decide/deciding.hpp"
 #include "gossip/engine_state.hpp"
 #include "gossip/fetch/key_lister.hpp"
@@ -109,6 +110,7 @@ class MemberEngine final : public Engine, Component {
   Incarnation incarnation_;
   Deciding deciding_{*state_, cluster_, replication_, fetcher_, sessions_};
   ReserveWatch reserve_watch_{*state_};
+  DistanceWatch distance_watch_{*state_};
   RowSweep row_sweep_{*state_, cluster_, replication_.replica, replication_.invitations};
   KeyLister key_lister_{*state_};
   ReadReports read_reports_{*state_, cluster_.ownership, fetcher_};

@@ -45,6 +45,7 @@ Health MemberEngine::health(Now now) const {
   replication_.restoration.add_to(health);
   deciding_.add_to(health, now);
   reserve_watch_.add_to(health);
+  distance_watch_.add_to(health);
   return health;
 }
 

@@ -17,6 +17,7 @@ engine_sources = files(
   'cluster/clear_log.cpp',
   'cluster/clock_watch.cpp',
   'cluster/dialer.cpp',
+  'cluster/distance_watch.cpp',
   'cluster/dns_cache.cpp',
   'cluster/freshness.cpp',
   'cluster/impairments.cpp',

@@ -49,6 +49,7 @@ enum class Topic : std::uint8_t {
   similar_region,
   duplicate_name,
   large_zone,
+  neighbour_far,
   own_clock,
   clock_followed,  // The wall time followed a step of the system clock.
   clock_not_followed,

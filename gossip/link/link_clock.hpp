@@ -47,6 +47,9 @@ class LinkClock {
       round_trip_ = std::min(round_trip, timing::round_trip_max);
       if (!is_measured()) recent_.fill(round_trip_);
       recent_[measurements_++ % recent_.size()] = round_trip_;
+      shortest_ = std::min(shortest_, round_trip_);
+      const auto [least, most] = std::ranges::minmax(recent_);
+      if (measurements_ >= recent_.size() && most <= least + least / 2) was_steady_ = true;
     }
     return sent_at;
   }
@@ -79,6 +82,9 @@ class LinkClock {
   [[nodiscard]] Ms round_trip() const { return round_trip_; }
   /// Returns the shortest recent round trip, which a busy moment at either end does not lengthen.
   [[nodiscard]] Ms least_round_trip() const { return *std::ranges::min_element(recent_); }
+  /// Returns the shortest round trip of the link's life, or zero until several in a row have been similar.
+  /// Distance delays every heartbeat alike, whereas the delays from load vary.
+  [[nodiscard]] Ms path_round_trip() const { return was_steady_ ? shortest_ : Ms::zero(); }
   [[nodiscard]] SteadyMs last_ping_at() const { return last_ping_at_; }
 
  private:
@@ -95,6 +101,8 @@ class LinkClock {
   Ms round_trip_{};
   std::array<Ms, 8> recent_{};  // The last round trips, as a ring.
   std::size_t measurements_ = 0;
+  Ms shortest_ = timing::round_trip_max;
+  bool was_steady_ = false;
   SteadyMs last_ping_at_{};
   std::uint64_t peer_ping_ = 0;  // The ping to echo; 0 if it has been echoed.
   SteadyMs peer_ping_at_{};

@@ -34,7 +34,8 @@ constexpr std::string_view known_problems[] = {"seed_unreachable",
                                                "reserve_low",
                                                "neighbour_unlinked",
                                                "stands_aside",
-                                               "kept_full"};
+                                               "kept_full",
+                                               "neighbour_far"};
 
 /// Returns the length of the UTF-8 sequence at the start of `text`, or 0 if that sequence is invalid.
 std::size_t utf8_sequence_length(std::string_view text) {

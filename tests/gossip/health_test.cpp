@@ -84,7 +84,7 @@ TEST_CASE("health: a refusal for another max_ttl or max_drift is a problem on bo
 }
 
 TEST_CASE("health: a wrong clock and a region that is cut off are problems", "[health]") {
-  TwoRegions cluster{2};
+  TwoRegions cluster{2, 10ms};
   Wires& wires = cluster.wires;
   for (const auto& node : wires.nodes()) CHECK(codes_of(wires, *node).empty());
   SECTION("clock") {
@@ -130,7 +130,9 @@ TEST_CASE("health: one crashed member is never reported as a region that is behi
       REQUIRE(std::ranges::count(codes, "region_behind") == 0);
     }
   }
-  CHECK(codes_of(cluster.wires, *cluster.eu[0]) == Codes{"member_unreachable"});
+  Codes expected{"member_unreachable"};
+  if (cluster.wires.latency > 10ms) expected.emplace_back("neighbour_far");
+  CHECK(codes_of(cluster.wires, *cluster.eu[0]) == expected);
 }
 
 TEST_CASE("staleness: age_of_all covers a member that is cut off, also after it is forgotten", "[health]") {
@@ -240,4 +242,32 @@ TEST_CASE("health: a neighbour is unlinked only while it is heard of", "[health]
   wires.heal();
   wires.run(30s);
   CHECK(codes_of(wires, second).empty());
+}
+
+TEST_CASE("health: a distant neighbour is a problem on both sides, which stay ready", "[health]") {
+  Wires wires;
+  wires.latency = Ms{GENERATE(10, 11, 150)};
+  const std::string region = GENERATE("default", "other");
+  wires.add(joining({&wires.add()}, in_region(region)));
+  wires.run(12s);
+  const bool is_far = region == "default" && wires.latency > 10ms;
+  for (const auto& node : wires.nodes()) {
+    CHECK(codes_of(wires, *node) == (is_far ? Codes{"neighbour_far"} : Codes{}));
+    CHECK(node->logged("GEOLRU_REGION") == is_far);
+    CHECK(health_of(wires, *node).ready);
+  }
+}
+
+TEST_CASE("health: delays from load do not make a neighbour distant", "[health]") {
+  Wires wires;
+  auto& node = wires.add(joining({&wires.add()}));
+  SECTION("a queue that stays") {
+    wires.run(2s);
+    wires.latency = 100ms;
+    wires.run(60s);
+  }
+  SECTION("a busy start") {
+    for (wires.latency = 256ms; wires.latency > 1ms; wires.latency /= 2) wires.run(2s);
+  }
+  CHECK_FALSE(node.logged("neighbour_far"));
 }

@@ -33,6 +33,7 @@ struct Problem {
   ///   - `stands_aside`: this member has a wrong clock, is far behind, or lacks data after an emptying or a
   ///     stalled copy, and a neighbour can take its callers.
   ///   - `kept_full`: the values of `Options::kept_keys` take half of the capacity, and may be evicted.
+  ///   - `neighbour_far`: the shortest round trip to a member of the same `Options::region` exceeds 20 ms.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };

@@ -1,0 +1,32 @@
+#include "gossip/cluster/distance_watch.hpp"
+
+namespace geolru::gossip {
+
+std::optional<Words> DistanceWatch::problem() const {
+  constexpr Ms neighbour_round_trip_max{20};
+  for (const auto& [origin, link] : links_.established()) {
+    if (!link->is_near() || link->clock.path_round_trip() <= neighbour_round_trip_max) continue;
+    return Words{"the round trip to ",
+                 Quoted{link->peer().name},
+                 " takes at least ",
+                 link->clock.path_round_trip(),
+                 ", although both nodes are in the region ",
+                 Quoted{options_.region},
+                 ", so misses and loads wait for that distance; give each site its own name in the option "
+                 "region or GEOLRU_REGION"};
+  }
+  return std::nullopt;
+}
+
+void DistanceWatch::on_tick(Now now) {
+  const std::optional<Words> text = problem();
+  if (text && !is_logged_)
+    outbox_.log(now, Severity::warning, Topic::neighbour_far, std::string_view{}, "neighbour_far: ", *text);
+  is_logged_ = text.has_value();
+}
+
+void DistanceWatch::add_to(Health& health) const {
+  if (const std::optional<Words> text = problem()) add_problem(health.problems, "neighbour_far", *text);
+}
+
+}  // namespace geolru::gossip
