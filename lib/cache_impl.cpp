@@ -6,6 +6,7 @@
 
 #include <geolru/testing.hpp>
 
+#include "gossip/transport/callbacks.hpp"
 #include "lib/config/start_warnings.hpp"
 
 namespace geolru {
@@ -84,14 +85,21 @@ void Cache::Impl::log_snapshot_lines() {
 
 void Cache::Impl::keep_up() {
   snapshot_dir.invalidate();
-  if (writes_after_close.fetch_add(1, std::memory_order_relaxed) % writes_per_sweep == 0)
-    store.sweep(slots_per_sweep, clock.now());
+  const std::uint64_t earlier = writes_after_close.fetch_add(1, std::memory_order_relaxed);
+  if (earlier % writes_per_sweep == 0) store.sweep(slots_per_sweep, clock.now());
+  if (earlier != 0 || !replicated) return;
+  gossip::transport::call_and_ignore_exceptions([this] {
+    loop.log_late({gossip::Severity::warning,
+                   "this cache is closed and has left its cluster, so its writes, erases and locks reach no "
+                   "other node; close it only after its last use (logged once)"});
+  });
 }
 
 void Cache::Impl::close() {
   {
     const crdt::Lock lock{close_mutex};
     if (!is_closed()) {
+      last_shared_ = store.clock().last();
       loop.close(flush_for);
       close_calls();
       note_progress();

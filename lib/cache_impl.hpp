@@ -115,7 +115,7 @@ struct GEOLRU_HIDDEN Cache::Impl final : Core {
   AsyncCalls async{*this};
   PrefixTypes prefix_types;
   UsageBook usage_book{store};
-  std::atomic<std::uint32_t> writes_after_close{0};
+  std::atomic<std::uint64_t> writes_after_close{0};
 
   std::optional<ForkRegistration> fork_registration;
 

@@ -61,6 +61,10 @@ class Core {
   [[nodiscard]] bool is_closed() const { return closed_.load(std::memory_order_acquire); }
   /// Returns true if this node has closed, and so cannot ask the cluster that may still hold a key.
   [[nodiscard]] bool has_left() const { return replicated && is_closed(); }
+  /// Returns true if this node made the write while or after it left its cluster.
+  [[nodiscard]] bool is_stranded(const crdt::Stamp& write) const {
+    return has_left() && write.origin == store.self() && write.hlc > last_shared_;
+  }
   /// Returns true if no other node can take part in a call.
   [[nodiscard]] bool is_local() const { return !replicated || is_closed(); }
   /// Returns false in a cache that never asks other nodes for values, and after close_calls().
@@ -115,6 +119,7 @@ class Core {
 
  protected:
   alignas(64) std::atomic<std::uint64_t> last_id_{0};
+  crdt::Hlc last_shared_;  // The last stamp before the node began to leave. Set before close_calls().
 
  private:
   alignas(64) std::atomic<bool> closed_{false};

@@ -98,6 +98,8 @@ void Loop::log(Log line) { state_->log().post(std::move(line)); }
 
 void Loop::finish_log(Ms timeout) { state_->log().finish(timeout); }
 
+void Loop::log_late(Log line) { state_->log().post(std::move(line), true); }
+
 TlsStats Loop::tls_stats() const { return state_->driver ? state_->driver->tls_stats() : TlsStats{}; }
 
 int Loop::port() const { return state_->driver ? state_->driver->port() : 0; }

@@ -66,6 +66,8 @@ class Loop final : public Port {
   /// Waits up to `timeout` for queued log lines, and drops the rest. Call it after close(). Returns at once
   /// when called from the log function.
   void finish_log(Ms timeout);
+  /// Logs a line even after finish_log().
+  void log_late(Log line);
 
   [[nodiscard]] TlsStats tls_stats() const;
 

@@ -160,7 +160,7 @@ bool Cache::confirm(WriteToken token) { return impl().confirm(token); }
 
 void Cache::confirm_async(WriteToken token, ConfirmCallback done) {
   Impl& cache = impl();
-  if (cache.loop.is_alone()) return deliver(done, true);
+  if (cache.loop.is_alone()) return deliver(done, !cache.is_stranded(Impl::stamp_of(token)));
   auto finish = [then = std::move(done)](bool is_everywhere) { deliver(then, is_everywhere); };
   run_async<Awaiting>(cache.async.callbacks(), cache, std::move(finish), gossip::Wait{Impl::stamp_of(token)});
 }

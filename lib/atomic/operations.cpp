@@ -195,9 +195,11 @@ void Counting::add_up() {
 
 Poll Awaiting::poll(Waker& waker) {
   if (!wait_) {
-    is_everywhere_ = wanted_.goal == gossip::Wait::Goal::confirmed &&
-                     (wanted_.write.hlc.is_zero() || core_.is_local() || core_.port.is_alone());
-    if (is_everywhere_) return finished;
+    if (wanted_.goal == gossip::Wait::Goal::confirmed &&
+        (wanted_.write.hlc.is_zero() || core_.is_local() || core_.port.is_alone())) {
+      is_everywhere_ = !core_.is_stranded(wanted_.write);
+      return finished;
+    }
     const gossip::CallId id = core_.next_id();
     wait_.emplace(core_.confirmations, id, waker);
     if (const std::optional<bool> result = core_.is_local() ? std::nullopt : core_.port.wait(id, wanted_)) {

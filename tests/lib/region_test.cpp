@@ -432,3 +432,29 @@ TEST_CASE("region: hosted callbacks run only when their host asks", "[lib]") {
   cache.run_callbacks();
   CHECK(thread == std::this_thread::get_id());
 }
+
+TEST_CASE("region: a closed cache warns of its first write and confirms none, unless it was local", "[lib]") {
+  Region region{2, {.serve_followers = true}};
+  std::atomic<int> warnings{0};
+  Options options{.log = [&](LogLevel, std::string_view text) {
+    warnings += text.starts_with("this cache is closed") ? 1 : 0;
+  }};
+  const std::string role = GENERATE("local", "member", "follower");
+  if (role != "local") options.seeds = {address_of(*region.nodes()[0])};
+  options.follow = role == "follower";
+  {
+    Cache cache{options};
+    REQUIRE(cache.wait_ready(60s));
+    const WriteToken before = cache.set("k", "v");
+    cache.close();
+    CHECK(cache.confirm(before));
+    for (const WriteToken after : {cache.erase("k"), cache.add("lock", "v").token, cache.set("k", "w")}) {
+      std::optional<bool> is_confirmed;
+      cache.confirm_async(after, [&](bool result) { is_confirmed = result; });
+      CHECK(is_confirmed == (role == "local"));
+      CHECK(cache.confirm(after) == (role == "local"));
+    }
+    CHECK(holds(cache, "k", "w"));
+  }
+  CHECK(warnings == (role == "local" ? 0 : 1));
+}

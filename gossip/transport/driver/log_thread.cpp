@@ -22,10 +22,10 @@ void LogThread::start() {
   is_running_ = true;
 }
 
-void LogThread::post(Log&& line) noexcept {
+void LogThread::post(Log&& line, bool is_late) noexcept {
   if (!log_) return;
   const crdt::Lock lock{mutex_};
-  if (finishing_) return;
+  if (finishing_ && !is_late) return;
   if (lines_.size() >= crdt::limits::log_lines_max) {
     ++lost_;
     return;

@@ -30,7 +30,8 @@ class LogThread {
   LogThread& operator=(const LogThread&) = delete;
 
   /// Queues a line without waiting for the log function. If the queue is full, drops the line and counts it.
-  void post(Log&& line) noexcept;
+  /// After finish(), accepts only a line that `is_late`.
+  void post(Log&& line, bool is_late = false) noexcept;
 
   /// Stops accepting lines, waits up to `timeout` for the queued lines to be logged, and drops the rest.
   /// Returns at once when called from the log function.

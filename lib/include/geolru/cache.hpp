@@ -442,8 +442,9 @@ class GEOLRU_API Cache {
   /// Waits until every live neighbour has applied the write, so that the next read on any node of the region
   /// sees it. That takes one local round trip, and also covers the earlier writes of the same writer. Returns
   /// false if a neighbour was skipped: one that does not answer within `Options::fetch_timeout` is left out
-  /// until it has caught up. Also returns false for a write of a node that is no linked neighbour. Returns true
-  /// at once in a cache without peers, and for a token that names no write.
+  /// until it has caught up. Also returns false for a write of a node that is no linked neighbour, and for
+  /// one that this cache made after `close` had taken it out of its cluster. Otherwise returns true at once in
+  /// a cache without peers, and for a token that names no write.
   bool confirm(WriteToken token);
   /// Like `confirm`, but returns at once, and passes the result to `done(bool)`. See `fetch_async`.
   void confirm_async(WriteToken token, ConfirmCallback done);
@@ -581,7 +582,7 @@ class GEOLRU_API Cache {
   /// that are under way return false. Waits up to another second until `Options::log` has received the
   /// pending lines, unless it is called from there, and drops the rest. Idempotent. Never throws: without
   /// memory for its goodbye, the node leaves as if it had crashed. Within the first second, it also does as
-  /// much of `drain` as fits.
+  /// much of `drain` as fits. If the cache had a cluster, its first write after `close` logs a warning.
   ///
   /// With `Options::snapshot_dir`, it then writes the snapshot, which takes as long as the size of the cache
   /// requires, and releases the directory. A failure is logged. A write or stored load during or after
