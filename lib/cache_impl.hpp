@@ -39,6 +39,7 @@ struct GEOLRU_HIDDEN Cache::Impl final : Core {
       keep_up();
   }
   [[nodiscard]] std::string explain(std::string_view key) override { return to_string(why(key)); }
+  [[nodiscard]] bool is_host_thread() override { return async.callbacks().is_host_thread(); }
 
   /// Returns the value that this node holds, and counts a hit or a miss. A caller with a loader passes `due`,
   /// which is set if that caller should refresh the value.

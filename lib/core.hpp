@@ -51,6 +51,8 @@ class Core {
   virtual void on_write(const crdt::Written& written) = 0;
   /// Returns the text of `Cache::why`.
   [[nodiscard]] virtual std::string explain(std::string_view key) = 0;
+  /// Returns true if asynchronous calls advance only when the calling thread runs their callbacks.
+  [[nodiscard]] virtual bool is_host_thread() { return false; }
 
   /// Passes the result of a request to the call that waits for it. Ignores other outputs.
   void answer(const gossip::Output& output);

@@ -72,10 +72,12 @@ void Scheduler::start_in_background(const std::shared_ptr<Job>& job) {
 void Scheduler::host(std::function<void()> ring) {
   const crdt::Lock lock{mutex_};
   ring_ = std::move(ring);
+  host_thread_ = std::this_thread::get_id();
 }
 
 void Scheduler::run_due() {
   crdt::WaitableLock lock{mutex_};
+  if (ring_) host_thread_ = std::this_thread::get_id();
   // Each job gets one turn, so that a stream of answers cannot keep the host from its other work.
   for (std::size_t left = agenda_.size(); !agenda_.empty() && agenda_.begin()->first <= gossip::steady_now();
        --left) {
@@ -112,8 +114,9 @@ void Scheduler::add_thread() {
 
 /// Polls a parked job until it finishes or has to wait. Returns false, without the lock, if the job forked
 /// and this is the child.
-bool Scheduler::run(Job& job, crdt::WaitableLock& lock) {
+bool Scheduler::run(Job& job, crdt::WaitableLock& lock, bool is_guest) {
   Agenda::node_type node = agenda_.extract(job.place_);
+  job.is_guest_ = is_guest;
   for (;;) {
     const bool is_cancelled = is_stopping_;
     const bool is_only_thread =
@@ -121,7 +124,7 @@ bool Scheduler::run(Job& job, crdt::WaitableLock& lock) {
     job.state_ = Job::State::polling;
     Poll next;
     {
-      const Polling polling{*this, is_cancelled || is_only_thread, lock};
+      const Polling polling{*this, is_cancelled || is_only_thread || is_host_thread(), lock};
       next = job.poll(is_cancelled);
       if (!next) node = {};  // The job's destructor may run code of the application, so it gets no lock.
     }
@@ -129,6 +132,7 @@ bool Scheduler::run(Job& job, crdt::WaitableLock& lock) {
     if (!next) return true;
     if (job.state_ == Job::State::polling_and_woken) continue;
     park(std::move(node), *next);
+    if (is_guest) ring_();
     return true;
   }
 }
@@ -185,7 +189,7 @@ void Scheduler::Job::poll_here() {
   Scheduler& scheduler = *scheduler_;
   crdt::WaitableLock lock{scheduler.mutex_};
   if (state_ == State::polling) state_ = State::polling_and_woken;
-  if (state_ == State::parked) static_cast<void>(scheduler.run(*this, lock));
+  if (state_ == State::parked) static_cast<void>(scheduler.run(*this, lock, bool{scheduler.ring_}));
 }
 
 void Scheduler::Job::require_thread() {

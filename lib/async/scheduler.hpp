@@ -2,6 +2,7 @@
 // starts only when they are needed. Thread-safe; no lock is held during a poll.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstddef>
 #include <functional>
@@ -35,13 +36,15 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   void host(std::function<void()> ring);
   /// Polls the jobs that were woken, or whose deadline has passed.
   void run_due();
+  /// Returns true on the thread that called `host` or `run_due` last.
+  [[nodiscard]] bool is_host_thread() const { return host_thread_.load() == std::this_thread::get_id(); }
 
   /// Cancels all jobs, and waits until they have finished and the threads have ended. If a job calls it, that
   /// job and its thread end later.
   void stop();
 
   /// Returns whether jobs of some scheduler cannot go on while the calling thread blocks: it is the only
-  /// thread of its scheduler, or it is cancelling the jobs.
+  /// thread or the host of its scheduler, or it is cancelling the jobs.
   [[nodiscard]] static bool depends_on_this_thread();
 
   [[nodiscard]] bool is_inherited() const { return home_.is_inherited(); }
@@ -54,11 +57,12 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   void add(const std::shared_ptr<Job>& job, gossip::SteadyMs due) REQUIRES(mutex_);
   void park(Agenda::node_type node, gossip::SteadyMs due) REQUIRES(mutex_);
   void add_thread() REQUIRES(mutex_);
-  [[nodiscard]] bool run(Job& job, crdt::WaitableLock& lock) REQUIRES(mutex_);
+  [[nodiscard]] bool run(Job& job, crdt::WaitableLock& lock, bool is_guest = false) REQUIRES(mutex_);
   void work();
 
   const std::size_t threads_max_, jobs_max_;
   const HomeProcess home_;
+  std::atomic<std::thread::id> host_thread_;
 
   crdt::Mutex mutex_;
   std::condition_variable changed_;
@@ -86,6 +90,9 @@ class Scheduler::Job : public Waker {
 
   /// Polls the job on the calling thread. If it is being polled, that thread polls it once more instead.
   void poll_here();
+  /// Returns true within `poll_here` if the application hosts the jobs. The job must then run no callback, and
+  /// instead ask for another poll at once, which the host makes.
+  [[nodiscard]] bool is_guest() const { return is_guest_; }
   /// A job calls this before it relies on `wake` or on a deadline. Throws std::system_error.
   void require_thread();
   [[nodiscard]] bool is_inherited() const { return scheduler_->is_inherited(); }
@@ -98,6 +105,7 @@ class Scheduler::Job : public Waker {
   const std::shared_ptr<Scheduler> scheduler_;
   State state_ = State::polling;  // Guarded by the scheduler's mutex, like `place_`.
   Agenda::iterator place_;        // Valid while the job is parked.
+  bool is_guest_ = false;
 };
 
 }  // namespace geolru

@@ -171,7 +171,16 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
     load_->queue_in(calls_.claim_turns_);
   }
 
+  /// A guest thread stores the result too, so that the key's other callers need not wait for the host.
   Poll poll(bool is_cancelled) override {
+    if (const Poll until = has_result_ ? finished : await_result(is_cancelled)) return until;
+    has_result_ = true;
+    if (is_guest()) return gossip::steady_now();
+    finish();
+    return finished;
+  }
+
+  Poll await_result(bool is_cancelled) {
     try {
       // A cancelled call takes a result that is there, but begins nothing.
       const bool has_shared = is_cancelled && load_->shares() && !load_->share() && !load_->must_join();
@@ -185,7 +194,6 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
         throw;
       }
     }
-    finish();
     return finished;
   }
 
@@ -285,7 +293,7 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   LoadReportCallback done_;
 
   const RefreshMode mode_;
-  bool is_loading_ = false;
+  bool is_loading_ = false, has_result_ = false;
   std::optional<Value> value_;
   std::unique_ptr<KeyLoad> load_;
   std::optional<Refreshes::Attempt> due_;  // The refresh that follows in the background.

@@ -7,9 +7,10 @@ namespace {
 
 /// Blocks until `load` has its result or must run its loader. `sharer()` returns the load that waits for
 /// another call's flight, or null.
-void await_turn_to_load(auto& load, auto sharer, const SetOptions& options, Sleeper& sleeper) {
+void await_turn_to_load(Core& core, auto& load, auto sharer, const SetOptions& options, Sleeper& sleeper) {
   // A thread that flights may depend on must not wait for them without a timeout.
-  const bool may_deadlock = !options.wait_at_most && Scheduler::depends_on_this_thread();
+  const bool may_deadlock =
+      !options.wait_at_most && (Scheduler::depends_on_this_thread() || core.is_host_thread());
   std::optional<Waiting> waiting;
   sleeper.block_on([&] {
     waiting.reset();
@@ -30,7 +31,7 @@ std::optional<Refreshes::Attempt> load_blocking(Core& core, const Miss& miss, co
   const std::unique_ptr<KeyLoad> load = core.role().load(miss, options, sleeper, std::move(refresh));
   try {
     await_turn_to_load(
-        *load, [&] { return load->shares() ? load.get() : nullptr; }, options, sleeper);
+        core, *load, [&] { return load->shares() ? load.get() : nullptr; }, options, sleeper);
     if (load->leads()) {
       Leading leading;
       leading.add(load->flight());
@@ -58,7 +59,7 @@ void load_many_blocking(Core& core, std::vector<Miss> misses, std::vector<DueHit
     bool is_loading = false;
     try {
       await_turn_to_load(
-          batch, [&] { return batch.sharer(); }, options, sleeper);
+          core, batch, [&] { return batch.sharer(); }, options, sleeper);
       if (batch.led().empty()) return;
       is_loading = true;
       Leading leading;

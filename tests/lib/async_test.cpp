@@ -355,5 +355,44 @@ TEST_CASE("async: close ends the wait for another node, and so does the destruct
   }
 }
 
+TEST_CASE("async: with a host, no way to end a promise runs the callback", "[lib]") {
+  const auto end = GENERATE(
+      as<void (*)(LoadPromise&)>{}, [](LoadPromise& promise) { promise.set_value("v"); },
+      [](LoadPromise& promise) {
+        promise.set_exception(std::make_exception_ptr(std::runtime_error{"down"}));
+      },
+      [](LoadPromise& promise) { promise.abandon(); }, [](LoadPromise& promise) { promise = {}; });
+  std::atomic<bool> has_rung{false};
+  Results results;
+  Promises promises;
+  std::optional<Cache> cache{std::in_place};
+  cache->host_callbacks([&] { has_rung = true; });
+  cache->get_or_load_async("k", promises.loader(), results.callback());
+  LoadPromise promise = promises.next();
+  std::thread{end, std::ref(promise)}.join();
+  CHECK(has_rung);
+  CHECK(results.now().empty());
+  SECTION("the host runs it") { cache->run_callbacks(); }
+  SECTION("the destructor runs it") { cache.reset(); }
+  CHECK(results.now().size() == 1);
+}
+
+TEST_CASE("async: a blocking load on the host's thread does not wait for a later turn", "[lib]") {
+  Promises promises;
+  std::string found;
+  Cache cache;
+  cache.host_callbacks([] {});
+  const auto load_row = [&](auto&&...) { found = shown(cache.get_or_load("row", returning("own"))); };
+  cache.get_or_load_async("row", promises.loader(), LoadCallback{});
+  const LoadPromise unfulfilled = promises.next();
+  SECTION("in a later callback") {
+    cache.get_or_load_async("page", promises.loader(), LoadCallback{load_row});
+    promises.next().set_value("v");
+    cache.run_callbacks();
+  }
+  SECTION("in a callback that runs at once") { cache.fetch_async("page", load_row); }
+  CHECK(found == "own");
+}
+
 }  // namespace
 }  // namespace geolru::test

@@ -61,8 +61,8 @@ class Callback {
 };
 
 /// Takes the result of an asynchronous loader to the callers that wait for it. Move-only. Fulfil it once,
-/// from any thread; that call may run the `done` callback of the load. Destroying a promise that was not
-/// fulfilled fails the load with std::runtime_error.
+/// from any thread. Without `Cache::host_callbacks`, that call may run the `done` callback of the load.
+/// Destroying a promise that was not fulfilled fails the load with std::runtime_error.
 ///
 /// A promise may outlive its cache. Fulfilling it then has no effect, and neither has it in a forked child.
 class GEOLRU_API LoadPromise {

@@ -615,7 +615,8 @@ class GEOLRU_API Cache {
 
   /// For event loops. Call it before any asynchronous call. The cache then starts no callback thread, and later
   /// callbacks run only in `run_callbacks` and in the destructor. `ring` says that some are due. It runs on any
-  /// thread and under locks, so it must only wake the loop, and must not throw.
+  /// thread and under locks, so it must only wake the loop, and must not throw. The loop's thread counts as the
+  /// callback thread, so a blocking load there runs its own loader; see `fetch_async`.
   void host_callbacks(std::function<void()> ring);
   /// Runs the callbacks that are due. Call it after `ring`, and several times a second for the calls' deadlines.
   void run_callbacks();
