@@ -171,3 +171,29 @@ TEST_CASE("convenience: threads agree on the type of a prefix, and the table is 
   note("float", 5'000);
   CHECK(warnings == PrefixTypes::prefixes_max);
 }
+
+namespace with_plain_operator {
+inline std::ostream& operator<<(std::ostream& stream, const Value&) { return stream << " plain"; }
+inline void print(std::ostream& stream, const Value& value) { stream << value; }
+}  // namespace with_plain_operator
+
+namespace with_generic_operator {
+template <std::same_as<Value> Printable>
+std::ostream& operator<<(std::ostream& stream, const Printable&) {
+  return stream << " generic";
+}
+inline void print(std::ostream& stream, const Value& value) { stream << value; }
+}  // namespace with_generic_operator
+
+TEST_CASE("value: it copies and prints all its bytes, unless the program has its own operator", "[lib]") {
+  const std::string bytes{"a\0b", 3};
+  Cache cache;
+  cache.set("k", bytes);
+  const Value value = cache.get("k").value();
+  CHECK(value.str() == bytes);
+  std::ostringstream stream;
+  stream << value;
+  with_plain_operator::print(stream, value);
+  with_generic_operator::print(stream, value);
+  CHECK(stream.str() == bytes + " plain generic");
+}

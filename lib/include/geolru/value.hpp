@@ -6,7 +6,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <iosfwd>
 #include <span>
+#include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
@@ -23,6 +25,12 @@ class Block;
 /// overwritten and after the cache is gone. More than a few of them are shared by the Value's copies, and
 /// take up memory beyond the cache's capacity when the cache has let go of them.
 class GEOLRU_API Value {
+  /// Printing needs this conversion, so overload resolution prefers any operator that a program has for Value.
+  struct Printed {
+    Printed(const Value& value) : bytes{value.view()} {}  // NOLINT(google-explicit-constructor)
+    std::string_view bytes;
+  };
+
  public:
   /// No bytes.
   Value() noexcept {}  // NOLINT(modernize-use-equals-default): which would clear all of it
@@ -68,12 +76,22 @@ class GEOLRU_API Value {
     return {reinterpret_cast<const std::byte*>(view().data()), size_};
   }
 
+  /// Returns a copy of the bytes.
+  [[nodiscard]] std::string str() const { return std::string{view()}; }
+
   /// How many bytes.
   [[nodiscard]] std::size_t size() const { return size_; }
 
   /// Whether the bytes are the same: `cache.get("key") == "value"`.
   friend bool operator==(const Value& a, std::string_view b) { return a.view() == b; }
   friend bool operator==(const Value& a, const Value& b) { return a.view() == b.view(); }
+
+  /// Prints the bytes: `std::cout << *value`.
+  template <typename Traits>
+  friend std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& stream,
+                                                      Printed value) {
+    return stream << std::basic_string_view<char, Traits>{value.bytes.data(), value.bytes.size()};
+  }
 
  private:
   static constexpr std::size_t copied_max = 64 + 48;
