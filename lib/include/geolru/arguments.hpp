@@ -16,6 +16,7 @@
 #include <vector>
 
 #include <geolru/options.hpp>
+#include <geolru/standard.hpp>
 
 namespace geolru {
 

@@ -16,6 +16,8 @@
 #include <type_traits>
 #include <vector>
 
+#include <geolru/standard.hpp>
+
 namespace geolru {
 
 /// Specialise this for a type of yours, with two static functions:

@@ -11,6 +11,7 @@
 
 #include <geolru/export.hpp>
 #include <geolru/options.hpp>
+#include <geolru/standard.hpp>
 
 namespace geolru {
 

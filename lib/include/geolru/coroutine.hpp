@@ -10,6 +10,8 @@
 // variables first.
 #pragma once
 
+#include <geolru/standard.hpp>  // This comes first, because <coroutine> has an error of its own.
+
 #include <atomic>
 #include <coroutine>
 #include <exception>

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include <geolru/export.hpp>
+#include <geolru/standard.hpp>
 
 namespace geolru {
 

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include <geolru/export.hpp>
+#include <geolru/standard.hpp>
 
 namespace geolru {
 
