@@ -1,15 +1,25 @@
 // geolru/cache.hpp – a local replica of a cache that all nodes of a cluster share. Thread-safe.
 //
-//   geolru::Cache cache;  // It works alone. With `Options::seeds`, the same calls work across regions.
+//   #include <iostream>
+//   #include <geolru/cache.hpp>
 //
-//   auto user = cache.get_or_load("user:42", [&](std::string_view) { return database.read_user(42); }, 5min);
-//   database.rename_user(42, "Ada");
-//   cache.erase("user:42");  // The next get_or_load in any region reads the new row.
+//   int main() {
+//     using namespace std::chrono_literals;
+//     geolru::Cache cache;  // It works alone. With `Options::seeds`, the same calls work across regions.
 //
-//   cache.set("session:7", "user=42", 30min);
-//   auto session = cache.fetch("session:7");  // After a miss, this asks the other nodes.
-//   auto nearby = cache.get("session:7");     // This reads only local memory, except on a follower.
-//   if (session) std::cout << session->view();
+//     std::string row = "Ada";  // This stands in for a database.
+//     auto query = [&](std::string_view) { return std::optional{row}; };
+//     if (auto user = cache.get_or_load("row:user:42", query, 5min)) std::cout << *user << '\n';  // Ada
+//
+//     row = "Grace";
+//     cache.erase("row:user:42");  // After the commit, this invalidates the row in every region.
+//     if (auto user = cache.get_or_load("row:user:42", query, 5min)) std::cout << *user << '\n';  // Grace
+//
+//     cache.set("session:7", "user=42", 30min);
+//     geolru::Checked session = cache.fetch_checked("session:7", 5s);  // A miss asks the other nodes.
+//     if (session.is_unreachable) std::cout << "Try again later\n";
+//     if (session.value) std::cout << *session.value << '\n';  // user=42
+//   }
 //
 // A hit is a memory read. A write is seen here at once, and everywhere else a network hop later.
 #pragma once
