@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdio>
 #include <initializer_list>
@@ -92,13 +93,12 @@ std::string in_terms_of_settings(std::string text) {
   return text;
 }
 
-/// An address that was written as a URL may hold a password.
+/// A quoted value that was written as a URL may hold a password, before its host or in its query.
 std::string without_credentials(std::string text) {
-  const std::size_t scheme = text.find("://");
-  const std::size_t end = text.rfind('@');
-  if (scheme != std::string::npos && end != std::string::npos && scheme < end)
-    text.replace(scheme + 3, end - scheme - 3, "...");
-  return text;
+  const std::size_t scheme = text.find("://"), host = text.rfind('@');
+  if (scheme == std::string::npos) return text;
+  const std::size_t end = text.find('"', host == std::string::npos ? scheme : std::max(scheme, host));
+  return text.replace(scheme + 3, end - scheme - 3, "...");
 }
 
 /// A socket or file must not get the number of a closed standard stream. The log would be written to it, and

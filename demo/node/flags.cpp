@@ -62,7 +62,7 @@ void log_with_time(LogLevel level, std::string_view text) {
 }
 
 void set_log(Options& options, const std::string& level_name) {
-  options.log = nullptr;
+  options.log = [](LogLevel, std::string_view) {};
   if (level_name == "off") return;
   static const std::map<std::string, LogLevel> levels{{"debug", LogLevel::debug},
                                                       {"info", LogLevel::info},
@@ -102,6 +102,11 @@ Parsed parse_flags(int argc, char** argv) {
       ->type_name("PORT");
   try {
     app.parse(argc, argv);
+  } catch (const CLI::ExtrasError& problem) {
+    const CLI::ExtrasError discreet{
+        "An argument was not expected, and is not shown because it may hold a password",
+        problem.get_exit_code()};
+    return {std::nullopt, app.exit(may_hold_password(problem.what()) ? discreet : problem)};
   } catch (const CLI::ParseError& problem) {
     return {std::nullopt, app.exit(problem)};
   }

@@ -176,11 +176,8 @@ geolru_status geolru_options_set_clock(geolru_options* options, const geolru_clo
 
 geolru_status geolru_options_set_log(geolru_options* options, geolru_log log, void* context) {
   return c_api::guarded([&] {
-    auto& member = c_api::members_of(options).log;
-    member = nullptr;
-    if (log == nullptr) return;
-    member = [log, context](geolru::LogLevel level, std::string_view text) {
-      log(context, static_cast<geolru_log_level>(level), std::string{text}.c_str());
+    c_api::members_of(options).log = [log, context](geolru::LogLevel level, std::string_view text) {
+      if (log != nullptr) log(context, static_cast<geolru_log_level>(level), std::string{text}.c_str());
     };
   });
 }

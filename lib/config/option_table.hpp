@@ -27,7 +27,13 @@ struct OptionSetter : OptionInfo {
 /// Parses a share such as "0.1" or "10%", without checking its range. Throws std::invalid_argument.
 [[nodiscard]] double parse_share(std::string_view input);
 
-/// Returns the value of `GEOLRU_SECRET` as it is, unless the variable is unset or blank.
-[[nodiscard]] std::optional<std::string> secret_from_env();
+/// Returns whether a value looks like a URL or a connection string, which no message may repeat.
+[[nodiscard]] bool may_hold_password(std::string_view value);
+
+/// Returns the value of an option's variable as it is, unless the variable is unset or blank.
+[[nodiscard]] std::optional<std::string> read_variable(std::string_view option);
+
+/// Sets the options of the single variables. Throws std::invalid_argument, which names the variable.
+void apply_variables(Options& options);
 
 }  // namespace geolru

@@ -1,5 +1,6 @@
-// lib/config/url.cpp – implements options_from_url of <geolru/config.hpp>. No error repeats the whole URL, because
-// a mistaken one may hold a secret.
+// lib/config/url.cpp – reads a worker's URL, and merges it with arguments and variables. No error repeats the
+// whole URL, because a mistaken one may hold a secret.
+#include <algorithm>
 #include <charconv>
 #include <set>
 #include <stdexcept>
@@ -8,6 +9,7 @@
 
 #include "crdt/text.hpp"
 #include "gossip/core/address.hpp"
+#include "lib/config/option_table.hpp"
 
 namespace geolru {
 namespace {
@@ -67,7 +69,10 @@ void apply_query(std::string_view query, Options& options, std::set<std::string>
     if (const std::string word = text::lower(name);
         word == "secret" || word == "secrets" || word == "password")
       refuse_secret();
-    if (!has_value || name.size() > shown_name_bytes_max)
+    // An unknown name may be part of a password before the hosts, or a secret with the padding of base64.
+    const bool is_known = std::ranges::count(option_table(), name, &OptionSetter::name) != 0;
+    const bool may_be_secret = name.size() > shown_name_bytes_max || item.empty() || may_hold_password(item);
+    if (!has_value || (!is_known && may_be_secret))
       refuse_url("has an item in its query that is no option; write name=value, and & between the items");
     if (!named.insert(name).second) refuse_url("sets " + text::quote(name) + " twice; remove one");
     // A mistaken separator makes the later items part of this value, which an error would repeat.
@@ -81,22 +86,39 @@ void apply_query(std::string_view query, Options& options, std::set<std::string>
   }
 }
 
-}  // namespace
-
-Options options_from_url(std::string_view url, Options options) {
+/// `docker run --env-file` keeps the quotes around a value.
+std::string_view unquoted(std::string_view url) {
   url = text::trim(url);
-  // `docker run --env-file` keeps the quotes around a value.
-  if (url.size() > 1 && url.front() == url.back() && (url.front() == '"' || url.front() == '\''))
-    url = url.substr(1, url.size() - 2);
-  if (text::lower(url.substr(0, scheme.size())) != scheme)
-    refuse_url("must begin with geolru://; a server logs the URL for its workers");
-  url.remove_prefix(scheme.size());
-  // A password before the hosts may itself contain a slash or a question mark.
-  if (url.find('@') < url.find('=', url.find('?'))) refuse_secret();
+  const bool is_quoted =
+      url.size() > 1 && url.front() == url.back() && (url.front() == '"' || url.front() == '\'');
+  return is_quoted ? text::trim(url.substr(1, url.size() - 2)) : url;
+}
 
-  std::string_view query = take_until(url, '#'), path = take_until(query, '?');
+struct UrlParts {
+  std::string_view hosts, path, query, fragment;
+};
+
+/// Splits the text that follows the scheme.
+UrlParts split_url(std::string_view rest) {
+  std::string_view query = take_until(rest, '#'), path = take_until(query, '?');
   const std::string_view hosts = take_until(path, '/');
   if (path.ends_with('/')) path.remove_suffix(1);
+  return {hosts, path, query, rest};
+}
+
+void apply_implied(Options& options) {
+  options.follow = options.confirm_writes = true;
+  if (!options.log) options.log = log_to_stderr;
+}
+
+/// Sets the options that a URL names, and not those that it only implies.
+void apply_url(std::string_view url, Options& options) {
+  url = unquoted(url);
+  if (!text::lower(url).starts_with(scheme))
+    refuse_url("must begin with geolru://; a server logs the URL for its workers");
+  // A password before the hosts may itself contain a slash or a question mark.
+  if (url.find('@') < url.find('=', url.find('?'))) refuse_secret();
+  const auto [hosts, path, query, fragment] = split_url(url.substr(scheme.size()));
   if (path.find_first_of("/&=") != std::string_view::npos)
     refuse_url(
         "has a path that is no name of a cluster; write ? before the options, and percent-encode the name");
@@ -104,17 +126,119 @@ Options options_from_url(std::string_view url, Options options) {
   std::set<std::string> named;
   if (!path.empty()) named.insert("cluster");
   if (!hosts.empty()) named.insert("seeds");
-  options.follow = options.confirm_writes = true;
-  apply_query(query, options, named);
   if (!path.empty()) options.cluster = percent_decoded(path);
   if (!hosts.empty()) options.seeds = seeds_of(hosts);
+  apply_query(query, options, named);
   // A node has one kind of credentials, so the URL's kind replaces the others.
   const bool has_secret_file = named.contains("secret_file"), has_tls = named.contains("tls_certificate");
   if (has_secret_file || has_tls) options.secrets.clear();
   if (has_secret_file && !has_tls) options.tls = {};
   if (has_tls && !has_secret_file) options.secret_file.clear();
-  if (!options.log) options.log = log_to_stderr;
+}
+
+void apply_url_variable(const std::string& url, Options& options) {
+  const std::string secret_file = options.secret_file;
+  try {
+    apply_url(url, options);
+  } catch (const std::invalid_argument& error) {
+    constexpr std::string_view lead = "geolru: ";
+    throw std::invalid_argument{"geolru: GEOLRU_URL: " + std::string{error.what()}.substr(lead.size())};
+  }
+  // A secret in a variable overrides the URL's file, like any other single variable.
+  if (read_variable("secret") || read_variable("secrets")) options.secret_file = secret_file;
+}
+
+/// Credentials do not count, because their variables also accompany a worker's URL.
+bool is_configured_otherwise(const OptionSources& sources, Options options) {
+  sources.arguments(options);
+  return sources.url || !options.listen.empty() || !options.seeds.empty() ||
+         std::ranges::any_of(option_names(), [](std::string_view name) {
+           return !name.starts_with("secret") && !name.starts_with("tls_") && read_variable(name);
+         });
+}
+
+/// Warns of the variables that are ignored, and returns GEOLRU_URL unless it is among them.
+std::optional<std::string> review_environment(const OptionSources& sources, const Options& defaults) {
+  std::vector<std::string> warnings = misspelt_variables();
+  std::optional<std::string> url = read_variable("url");
+  if (url && !names_in_url(*url) && is_configured_otherwise(sources, defaults)) {
+    warnings.emplace_back(
+        "GEOLRU_URL is ignored, because it does not begin with geolru://; set it to the URL that a server "
+        "logs for its workers, or rename the variable");
+    url.reset();
+  }
+  for (const std::string& warning : warnings)
+    defaults.log ? defaults.log(LogLevel::warning, warning) : log_to_stderr(LogLevel::warning, warning);
+  return url;
+}
+
+bool has_secret(const Options& options) { return !options.secrets.empty() || !options.secret_file.empty(); }
+
+void add_missing_credentials(const Options& from, Options& options) {
+  if (has_secret(options) || options.insecure) return;
+  if (options.tls.certificate.empty()) options.secret_file = from.secret_file;
+  if (options.tls.ca.empty() && options.tls.allow.empty()) options.tls.allow = from.tls.allow;
+  for (const auto file : {&TlsFiles::certificate, &TlsFiles::key, &TlsFiles::ca})
+    if ((options.tls.*file).empty()) options.tls.*file = from.tls.*file;
+}
+
+/// Applies the single variables, then the caller's own URL, and then the arguments.
+Options with_own_url(std::string_view url, const OptionSources& sources, Options options) {
+  apply_implied(options);
+  if (sources.reads_environment) {
+    apply_variables(options);
+    options.listen = options.advertise = "";  // These belong to the member of this host.
+  }
+  apply_url(url, options);
+  Options given;
+  sources.arguments(given);
+  if (has_secret(given) || !given.tls.certificate.empty() || !given.tls.ca.empty()) {
+    options.secrets.clear();
+    options.secret_file.clear();
+  }
+  sources.arguments(options);
   return options;
 }
+
+/// Like with_own_url(), with GEOLRU_URL as the weakest source.
+Options with_both_urls(const std::string& variable, std::string_view url, const OptionSources& sources,
+                       const Options& defaults) {
+  Options inherited = defaults;
+  if (const auto cluster = read_variable("cluster")) inherited.cluster = text::trim(*cluster);
+  apply_url_variable(variable, inherited);
+  if (with_own_url(url, {.reads_environment = false, .arguments = sources.arguments}, inherited).cluster ==
+      inherited.cluster)
+    return with_own_url(url, sources, inherited);
+  Options options = with_own_url(url, sources, defaults);
+  add_missing_credentials(inherited, options);
+  return options;
+}
+
+}  // namespace
+
+std::optional<UrlNames> names_in_url(std::string_view text) {
+  text = unquoted(text);
+  const std::size_t at = text::lower(text).find(scheme);
+  if (at == std::string::npos) return std::nullopt;
+  const UrlParts parts = split_url(text.substr(at + scheme.size()));
+  return UrlNames{percent_decoded(parts.path), percent_decoded(parts.fragment)};
+}
+
+Options merge_options(const OptionSources& sources, Options defaults) {
+  const auto variable = sources.reads_environment ? review_environment(sources, defaults) : std::nullopt;
+  if (sources.url && variable) return with_both_urls(*variable, *sources.url, sources, defaults);
+  if (sources.url) return with_own_url(*sources.url, sources, std::move(defaults));
+  if (variable) apply_implied(defaults);
+  sources.arguments(defaults);
+  if (variable) apply_url_variable(*variable, defaults);
+  if (sources.reads_environment) apply_variables(defaults);
+  return defaults;
+}
+
+Options options_from_url(std::string_view url, Options options) {
+  return merge_options({.url = url, .reads_environment = false}, std::move(options));
+}
+
+Options options_from_env(Options defaults) { return merge_options({}, std::move(defaults)); }
 
 }  // namespace geolru

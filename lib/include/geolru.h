@@ -179,7 +179,8 @@ GEOLRU_API geolru_status geolru_options_add_secret(geolru_options* options, cons
 GEOLRU_API geolru_status geolru_options_check(const geolru_options* options);
 /// Sets the clock of a local cache; NULL: the real one.
 GEOLRU_API geolru_status geolru_options_set_clock(geolru_options* options, const geolru_clock* clock);
-/// Sets the log; NULL: none. `context` must stay valid until geolru_close has returned.
+/// Sets the log; NULL: none. Without this call, a cache with seeds writes its warnings to standard error.
+/// `context` must stay valid until geolru_close has returned.
 GEOLRU_API geolru_status geolru_options_set_log(geolru_options* options, geolru_log log, void* context);
 /// Sets the loader that geolru_get calls on a miss; NULL: none. Its values get the options of the cache. It
 /// may run on several threads at once. `context` must stay valid until geolru_close has returned.

@@ -6,7 +6,6 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <filesystem>
 #include <fstream>
 #include <limits>
 #include <stdexcept>
@@ -166,12 +165,13 @@ SettingInfo find_setting(Text name) {
   throw std::invalid_argument{"there is no setting " + in_quotes(name) + "; " + advice_for(name)};
 }
 
-/// People put a secret where the path of its file belongs. So the error shows only a path whose folder exists.
+/// People put a secret where the path of its file belongs. So the error shows only a path whose first folder
+/// exists, or a short absolute one: in base64, a secret may begin with a slash.
 void check_readable(Text setting, const std::string& path) {
   if (path.empty() || access(path.c_str(), R_OK) == 0) return;
   const int cause = errno;
-  std::error_code ignored;
-  const bool is_path = cause == EACCES || is_directory(std::filesystem::path{path}.parent_path(), ignored);
+  const std::string first_part = path.substr(0, path.find('/', path.find_first_not_of('/')));
+  const bool is_path = access(first_part.c_str(), F_OK) == 0 || (path.starts_with('/') && path.size() < 16);
   throw std::invalid_argument{std::string{setting} + ": cannot read " +
                               (is_path ? in_quotes(path) : "the file") + ": " + std::strerror(cause) +
                               (is_path ? "" : " (the file is missing, or the value is not a path)")};

@@ -49,6 +49,9 @@ TEST_CASE("url: a mistake is named, and a secret is never repeated", "[url]") {
       {"geolru://a?ttl=1s?secret=hunter2", "password or secret"},
       {"geolru://a/shop&secret=hunter2", "write ? before"},
       {"geolru://a?hunter2", "name=value"},
+      {"geolru://a?hunter2==", "name=value"},
+      {"geolru://me:1?hunter2=x@a", "name=value"},
+      {"geolru://me:1?ttl=hunter2@a", "not shown"},
       {"geolru://a?region=eu;ttl=1s", "write &"},
       {"geolru://a,b:http", "host 2"},
       {"geolru://a?regoin=eu", "\"regoin\" is not an option"},
@@ -57,6 +60,21 @@ TEST_CASE("url: a mistake is named, and a secret is never repeated", "[url]") {
       {"geolru://a?ttl=10", "ttl"},
   }));
   CHECK_THROWS_WITH(options_from_url(url), ContainsSubstring(cause) && !ContainsSubstring("hunter2"));
+}
+
+TEST_CASE("options: a password or secret in the wrong option is not repeated", "[url]") {
+  const auto [name, value] = GENERATE(table<std::string, std::string>({
+      {"seeds", "redis://:hunter2/x@localhost:1"},
+      {"seeds", "me:hunter2,x@localhost:1"},
+      {"seeds", "localhost:1,password=hunter2"},
+      {"listen", "redis://localhost:1?password=hunter2"},
+      {"advertise", ":hunter2@localhost:1"},
+      {"secret_file", "hunter2"},
+      {"secret_file", "/hunter2+0123456789abcdef="},
+  }));
+  Options options{.listen = "127.0.0.1:0"};
+  set_option(options, name, value);
+  CHECK_THROWS_WITH(Cache{options}, ContainsSubstring(name) && !ContainsSubstring("hunter2"));
 }
 
 TEST_CASE("url: C takes one, and an error changes nothing", "[url]") {

@@ -7,6 +7,7 @@ import sys
 import pytest
 
 import geolru
+from geolru import _member
 from rig import PATIENCE, Process, eventually, reserved_port, run
 from support import output_of, python
 
@@ -76,6 +77,40 @@ def test_two_aliases_reach_two_clusters_and_a_fragment_names_what_clear_removes(
         print(*(caches[name].get("key") for name in settings.CACHES))
         """, one, two, one + "#sessions"), {"GEOLRU_CLUSTER": "one"}).split() == [
             "default", "other", "sessions", "None", "other", "sessions"]
+
+
+@pytest.mark.parametrize("spelling", ["'geolru{}#a%20b'", "GeoLRU{}#a%20b", '\ufeff" geolru{}#a b"\r'])
+def test_django_takes_every_spelling_of_a_url(members, spelling):
+    django = pytest.importorskip("geolru.django")
+    backend = django.GeolruCache(spelling.format(url_of(members[0]).removeprefix("geolru")), {})
+    assert member_of(backend.cache) == "one" and backend._location == "a b"
+
+
+def test_django_refuses_a_url_with_a_stray_quote():
+    django = pytest.importorskip("geolru.django")
+    with pytest.raises(django.ImproperlyConfigured, match="must begin with geolru://"):
+        django.GeolruCache('"geolru://localhost', {})
+
+
+@pytest.mark.parametrize("location", [
+    "redis://:hunter2/x@localhost", "redis://localhost?password=hunter2", "localhost:6379,password=hunter2"])
+def test_django_does_not_repeat_the_location_of_redis(location, caplog):
+    pytest.importorskip("geolru.django").GeolruCache(location, {})
+    assert "looks like an address" in caplog.text and "hunter2" not in caplog.text
+
+
+@pytest.mark.parametrize("variable", ["geolru://localhost/one?region=far", "redis://localhost"])
+def test_a_url_is_independent_of_the_variable_for_another_cluster(members, monkeypatch, variable):
+    monkeypatch.setenv("GEOLRU_URL", variable)
+    assert member_of(geolru.Cache.from_url(url_of(members[1]))) == "two"
+
+
+def test_a_url_of_another_scheme_starts_no_member_for_gunicorn(monkeypatch):
+    monkeypatch.setenv("GEOLRU_URL", "redis://localhost")
+    monkeypatch.setenv("GEOLRU_LISTEN", "127.0.0.1:1")
+    assert not _member.is_wanted()
+    monkeypatch.setenv("GEOLRU_FOLLOW", "true")
+    assert _member.is_wanted()
 
 
 def test_flask_and_dogpile_take_a_url(members):

@@ -65,23 +65,31 @@ void options_set(Options& options, Arguments arguments) {
   set_option(options, key_of(arguments[0]), key_of(arguments[1]));
 }
 
-/// Secrets bypass the text form, in which a comma would split them.
-void options_add_secret(Options& options, Arguments arguments) {
-  options.secrets.emplace_back(key_of(arguments[0]));
-}
-
-/// Returns the warnings about the environment.
-Ref options_read_environment(Options& options, Arguments) {
+/// Arguments: the URL or None; whether to read the environment; and a tuple in which the names and texts of
+/// options alternate. Returns the warnings about the environment.
+Ref options_merge(Options& options, Arguments arguments) {
+  OptionSources sources{.reads_environment = flag_of(arguments[1])};
+  if (arguments[0] != Py_None) sources.url = key_of(arguments[0]);
+  sources.arguments = [given = keys_of(arguments[2])](Options& merged) {
+    for (std::size_t i = 0; i + 1 < given.size(); i += 2) {
+      if (given[i] == "secrets") {  // Each secret comes by itself, because a comma would split it in a list.
+        merged.secrets.emplace_back(given[i + 1]);
+      } else {
+        set_option(merged, given[i], given[i + 1]);
+      }
+    }
+  };
   std::vector<std::string> warnings;
   Options defaults = options;
   defaults.log = [&](LogLevel, std::string_view line) { warnings.emplace_back(line); };
-  options = options_from_env(std::move(defaults));
+  options = merge_options(sources, std::move(defaults));
   options.log = nullptr;
   return list_of(warnings, to_text);
 }
 
-void options_read_url(Options& options, Arguments arguments) {
-  options = options_from_url(key_of(arguments[0]), options);
+Ref options_names_in_url(Arguments arguments) {
+  const auto names = names_in_url(key_of(arguments[0]));
+  return names ? tuple_of(names->cluster, to_bytes(names->fragment)) : Ref::none();
 }
 
 void options_check(Options& options, Arguments) { check_options(options); }
@@ -147,13 +155,13 @@ void define_options(PyObject* module) {
                            {entry<clock_advance>("advance"), entry<clock_elapsed>("elapsed")});
   Box<Options>::define(
       module, "geolru._core.Options",
-      {entry<options_set>("set"), entry<options_add_secret>("add_secret"),
-       entry<options_set_clock>("set_clock"), entry<options_read_environment>("read_environment"),
-       entry<options_read_url>("read_url"), entry<options_check>("check"), entry<options_summary>("summary"),
-       entry<options_mismatch>("mismatch"), entry<options_open>("open")});
-  add_functions(
-      module, {entry<options_create>("options"), entry<clock_create>("clock"),
-               entry<options_describe>("describe_options"), entry<options_parse_duration>("parse_duration")});
+      {entry<options_set>("set"), entry<options_set_clock>("set_clock"), entry<options_merge>("merge"),
+       entry<options_check>("check"), entry<options_summary>("summary"), entry<options_mismatch>("mismatch"),
+       entry<options_open>("open")});
+  add_functions(module,
+                {entry<options_create>("options"), entry<clock_create>("clock"),
+                 entry<options_describe>("describe_options"), entry<options_parse_duration>("parse_duration"),
+                 entry<options_names_in_url>("names_in_url")});
 }
 
 }  // namespace geolru::python

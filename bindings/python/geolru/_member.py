@@ -23,15 +23,16 @@ _POLL_SECONDS = 0.05
 _SECRETS = {"GEOLRU_SECRET", "GEOLRU_SECRETS", "GEOLRU_SECRET_FILE"}
 
 
-def is_wanted() -> bool:
+def _read_environment() -> _core.Options:
+    """The member and the workers log the warnings."""
     options = _core.options()
-    if not variable("listen"):
-        return False
-    if variable("url"):
-        options.read_url(variable("url"))
-    if variable("follow"):
-        options.set("follow", variable("follow"))
-    return bool(options.summary()["follow"])
+    options.merge(None, True, ())
+    return options
+
+
+def is_wanted() -> bool:
+    may_follow = variable("url") or variable("follow")
+    return bool(variable("listen") and may_follow and _read_environment().summary()["follow"])
 
 
 def _variables() -> dict[str, str]:
@@ -51,8 +52,7 @@ class _Run:
 
     def __init__(self, config: Any) -> None:
         self.variables = _variables()
-        self.options = _core.options()
-        self.options.read_environment()
+        self.options = _read_environment()
         self._environment = {**os.environ, "PYTHONPATH": os.pathsep.join(map(str, sys.path))}
         self._config = config
 
@@ -136,10 +136,12 @@ class MemberProcess:
     def follow_environment(self) -> None:
         """Starts a successor if the secrets have changed. Undoes a change that would cut the workers off."""
         present, before = _variables(), self._member.variables
-        if present == self._variables or not is_wanted():
+        if present == self._variables:
             return
         changed = sorted(name for name in {*present, *before} if present.get(name) != before.get(name))
         try:
+            if not is_wanted():
+                return
             run = _Run(self._server.cfg)
             self._check_successor(run.options)
             if _SECRETS.intersection(changed):

@@ -9,7 +9,6 @@ import math
 import numbers
 import os
 import re
-import urllib.parse
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Literal, NamedTuple, NewType, get_args
 
@@ -190,6 +189,8 @@ def option_names() -> list[str]:
 
 
 def advice_for(unknown: str) -> str:
+    if re.fullmatch(r"(max(imum)?_?)?(capacity|size|entries|items|len)", unknown):
+        return "did you mean capacity_entries? For a limit on memory, set capacity_bytes"
     close = difflib.get_close_matches(unknown, _TYPES, n=1)
     return f"did you mean {close[0]}?" if close else f"the options are {', '.join(_TYPES)}"
 
@@ -236,22 +237,19 @@ def _warn_once(text: str) -> None:
     logging.getLogger("geolru").warning("%s", text)
 
 
-def _apply(options: _core.Options, given: Mapping[str, Any]) -> None:
+def _names_and_texts(given: Mapping[str, Any]) -> Iterator[str | bytes]:
     for name, value in _flattened(given):
-        if name == "clock":
-            if not isinstance(value, ManualClock):
-                raise TypeError(f"geolru: clock is a {type(value).__name__}; pass a geolru.ManualClock")
-            options.set_clock(value._clock)
-            continue
         if name not in _TYPES:
             raise TypeError(f"geolru: {name} is not an option; {advice_for(name)}")
         if name != "secrets":
-            options.set(name, _text(name, value))
+            yield name
+            yield _text(name, value)
             continue
         for secret in as_tags(value):
             if not isinstance(secret, (str, bytes)):
                 raise TypeError(f"geolru: secrets holds a {type(secret).__name__}; a secret is str or bytes")
-            options.add_secret(os.fsencode(secret))
+            yield name
+            yield os.fsencode(secret)
 
 
 def variable(option: str) -> str:
@@ -259,39 +257,18 @@ def variable(option: str) -> str:
     return os.environ.get(f"GEOLRU_{option.upper()}", "").strip()
 
 
-def _only_implied(url: str) -> set[str]:
-    """Returns the options that a URL implies without naming them. Every other source overrides these."""
-    query = url.partition("#")[0].partition("?")[2]
-    return {"follow", "confirm_writes"} - set(urllib.parse.parse_qs(query))
-
-
-def _apply_url(options: _core.Options, url: str, given: Mapping[str, Any], from_env: bool) -> None:
-    """The URL overrides the variables that `options` has, and the arguments override both."""
-    if not isinstance(url, str):
-        raise TypeError(f"geolru: the URL is a {type(url).__name__}; pass text that begins with geolru://")
-    for name in ("listen", "advertise"):  # These belong to the member of this host.
-        options.set(name, "")
-    options.read_url(url)
-    for name in filter(variable, _only_implied(url) if from_env else ()):
-        options.set(name, variable(name))
-    if any(given.get(name) for name in ("secrets", "secret_file", "tls", "tls_certificate")):
-        for name in ("secrets", "secret_file"):
-            options.set(name, "")
-    _apply(options, given)
-
-
 def parse(given: Mapping[str, Any], from_env: bool, url: str | None = None) -> _core.Options:
     """Returns checked options. Raises TypeError for an unknown name, and ValueError for a bad value."""
     options = _core.options()
     options.set("share_port", "true")
-    if url is None:
-        _apply(options, given)
-    for warning in options.read_environment() if from_env else ():
+    if (clock := given.get("clock")) is not None:
+        if not isinstance(clock, ManualClock):
+            raise TypeError(f"geolru: clock is a {type(clock).__name__}; pass a geolru.ManualClock")
+        options.set_clock(clock._clock)
+    if not isinstance(url, str | None):
+        raise TypeError(f"geolru: the URL is a {type(url).__name__}; pass text that begins with geolru://")
+    arguments = tuple(_names_and_texts({**given, "clock": None}))
+    for warning in options.merge(None if url is None else os.fsencode(url), from_env, arguments):
         _warn_once(warning)
-    if url is not None:
-        _apply_url(options, url, given, from_env)
-    elif from_env and variable("url"):
-        _apply(options, {name: given.get(name) for name in _only_implied(variable("url"))
-                         if not variable(name)})
     options.check()
     return options

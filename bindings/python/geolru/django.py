@@ -11,8 +11,8 @@ no URL, is a name. It tells apart caches within one cluster, and must be equal i
 """
 import asyncio
 import copy
+import os
 import re
-import urllib.parse
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -22,7 +22,7 @@ from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache, default_
 from django.core.exceptions import ImproperlyConfigured  # type: ignore
 from django.utils.module_loading import import_string  # type: ignore
 
-from . import _backend, _namespaces
+from . import _backend, _core, _namespaces
 from ._cache import Cache
 from ._decisions import Steps
 from ._loads._terms import bare
@@ -55,21 +55,26 @@ def _location_of(params: Mapping[str, Any]) -> str:
     return ",".join(str(each).strip() for each in ([location] if isinstance(location, str) else location))
 
 
+def _names_in_url(params: Mapping[str, Any]) -> tuple[str, bytes] | None:
+    """Returns the cluster and the fragment, if LOCATION is a worker's URL."""
+    return _core.names_in_url(os.fsencode(_location_of(params)))
+
+
 def _url_of(params: Mapping[str, Any]) -> str | None:
-    return location if (location := _location_of(params)).startswith("geolru://") else None
+    return _location_of(params) if _names_in_url(params) else None
 
 
 def _name_of(params: Mapping[str, Any]) -> str:
     """Returns the name of the entries that `clear` removes."""
-    url = _url_of(params)
-    return urllib.parse.unquote(url.partition("#")[2]) if url else _location_of(params)
+    names = _names_in_url(params)
+    return names[1].decode(errors="replace") if names else _location_of(params)
 
 
 def _may_share_cluster(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     """Ignores the variables, so that all regions come to the same answer."""
     def cluster_of(params: Mapping[str, Any]) -> Any:
-        path = re.match(r"geolru://[^/?#]*/([^/?#]+)", _url_of(params) or "")
-        return _options_of(params).get("cluster", path and urllib.parse.unquote(path[1]))
+        names = _names_in_url(params)
+        return _options_of(params).get("cluster", names and names[0] or None)
 
     clusters = {cluster_of(one), cluster_of(other)}
     return len(clusters) == 1 or None in clusters and bool(_url_of(one) or _url_of(other))
@@ -90,10 +95,12 @@ def _shared_cache(location: str, url: str | None, options: Mapping[str, Any]) ->
         made = _backend.make_cache(options, url)
         is_first = _caches.setdefault(identity, made) is made
         if is_first and not url and any(_ADDRESS.search(name.strip()) for name in re.split("[,;]", location)):
-            logger.warning("The LOCATION %r looks like an address, but geolru takes it as a name, and "
+            # The LOCATION may hold a password, so the warning names the cache instead.
+            aliases = [alias for alias, params in _configured().items() if _location_of(params) == location]
+            logger.warning("The LOCATION of %s looks like an address, but geolru takes it as a name, and "
                            "connects to nothing there. To join others, use a URL that begins with "
                            "geolru://, or set `listen` and `seeds` in OPTIONS",
-                           re.sub(r"//[^/]*@", "//", location))  # A URL may hold a password.
+                           f"CACHES[{aliases[0]!r}]" if aliases else "a cache")
     return _caches[identity]
 
 

@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
@@ -9,6 +10,7 @@
 #include <stdexcept>
 #include <system_error>
 
+#include "crdt/limits.hpp"
 #include "crdt/text.hpp"
 
 namespace geolru::gossip::transport {
@@ -19,6 +21,14 @@ namespace {
 constexpr std::size_t file_mib_max = 16;
 
 std::string unreadable() { return "cannot be read: " + std::generic_category().message(errno); }
+
+/// Tells a path from a secret in its place. In base64, a secret may have slashes, even as its first
+/// character.
+bool looks_like_path(const std::string& text) {
+  const std::string first_part = text.substr(0, text.find('/', text.find_first_not_of('/')));
+  return ::access(first_part.c_str(), F_OK) == 0 ||
+         (text.starts_with('/') && text.size() < crdt::limits::secret_bytes_min);
+}
 
 }  // namespace
 
@@ -64,6 +74,9 @@ void TextFile::refuse(const std::string& why) const {
   // If the option holds PEM text instead of a path, quoting it could copy a private key to the log.
   if (path.find("-----BEGIN ") != std::string::npos)
     throw std::invalid_argument{subject + " must be the path of a PEM file, not its contents"};
+  if (option == "secret_file" && !looks_like_path(path))
+    throw std::invalid_argument{subject + " " + why +
+                                "; set it to the path of a file, and not to the secret"};
   throw std::invalid_argument{subject + ", " + text::quote(path) + ", " + why};
 }
 

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -89,7 +91,9 @@ struct OptionInfo {
 /// Each of option_names() has a variable, `GEOLRU_` and the name in upper case, such as `GEOLRU_TLS_CA`. Its
 /// value is read as by set_option().
 ///
-/// - `GEOLRU_URL` is read first, as by options_from_url(). The single variables override it.
+/// - `GEOLRU_URL` is read first, as by options_from_url(). The single variables override it. A URL of another
+///   scheme is ignored with a warning if `defaults` has `listen` or `seeds`, or if a single variable other
+///   than a credential is set. Otherwise it is an error.
 /// - A variable that is empty or blank counts as unset. White space around a value is ignored.
 /// - `GEOLRU_SECRET` holds one secret, which may contain any character. It goes before those of
 ///   `GEOLRU_SECRETS`.
@@ -101,6 +105,32 @@ struct OptionInfo {
 /// Cache checks the ranges. Must not run while another thread changes the environment. A set-user-ID program
 /// ignores the environment.
 [[nodiscard]] GEOLRU_API Options options_from_env(Options defaults = {});
+
+/// The sources of options in a language binding, which can tell a given argument from a default.
+struct OptionSources {
+  std::optional<std::string_view> url = {};
+  bool reads_environment = true;
+  /// Sets the options that the caller has named. It may be called several times, on different objects.
+  std::function<void(Options&)> arguments = [](Options&) {};
+};
+
+/// Returns `defaults`, overridden by the sources. Warns and throws like options_from_env().
+///
+/// Without `url`, the environment overrides the arguments. Otherwise the arguments override `url`, which
+/// overrides the environment. That then supplies neither `listen` nor `advertise`, and a `GEOLRU_URL` with
+/// another cluster name supplies only missing credentials. Arguments and single variables override what a URL
+/// only implies.
+[[nodiscard]] GEOLRU_API Options merge_options(const OptionSources& sources, Options defaults = {});
+
+/// The decoded path and fragment of a worker's URL. Each is empty if the URL has none.
+struct UrlNames {
+  std::string cluster = {};
+  std::string fragment = {};
+};
+
+/// Returns nullopt unless `text` is meant as a worker's URL, which may still be malformed. For settings that
+/// hold either a URL or something else. Thread-safe.
+[[nodiscard]] GEOLRU_API std::optional<UrlNames> names_in_url(std::string_view text);
 
 /// Returns the warnings of options_from_env() about misspelt variables, for a program that reads further `GEOLRU_`
 /// variables. `own_names` has their names in lower case, without the prefix.
