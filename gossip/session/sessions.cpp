@@ -1,6 +1,18 @@
 #include "gossip/session/sessions.hpp"
 
 namespace geolru::gossip {
+namespace {
+
+constexpr const char* no_handshake = "no handshake in time";
+
+/// Adds the likely cause if a seed has given no answer. Redis stays silent until it has read a line of text.
+Words with_seed_advice(const std::string& reason) {
+  if (reason == "closed by the peer") return Words{reason, " (do both nodes have the same secret?)"};
+  return Words{reason,
+               reason == no_handshake ? Words{" (a firewall, or the port for Redis clients?)"} : Words{}};
+}
+
+}  // namespace
 
 void Sessions::on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
                            const std::string& problem) {
@@ -59,10 +71,10 @@ void Sessions::log_no_connection(Now now, const Link& link, const std::string& r
     return outbox_.log(now, Severity::debug, Topic::dial_failed, link, "no connection with ", name_of(link),
                        ": ", reason);
   }
-  health_.on_seed_failed(Words{"seed ", seed, " cannot be reached: ", reason});
+  health_.on_seed_failed(Words{"seed ", seed, " cannot be reached: ", with_seed_advice(reason)});
   outbox_.log(now, Severity::warning, Topic::seed_unreachable, seed + '\0' + link.session.remote(), "seed ",
               seed, seed == link.session.remote() ? Words{} : Words{" (", link.session.remote(), ")"},
-              " cannot be reached, will retry: ", reason);
+              " cannot be reached, will retry: ", with_seed_advice(reason));
 }
 
 void Sessions::on_sent(Now now, Link& link, std::size_t bytes) {
@@ -101,7 +113,7 @@ void Sessions::check_timeouts(Now now) {
     if (link.window.unsent() == 0) link.activity.on_taken(now.steady);
     if (!link.is_established()) {
       if (now.steady - link.session.opened_at() >= options_.connect_timeout)
-        disconnect(now, link, "no handshake in time");
+        disconnect(now, link, no_handshake);
     } else if (now.steady - link.activity.heard_at() >= timing::link_timeout) {
       disconnect(now, link, Goodbye::timed_out);
     } else if (now.steady - link.activity.framed_at() >= timing::frame_max) {

@@ -9,6 +9,7 @@
 #include <stdexcept>
 
 #include "server/log.hpp"
+#include "server/resp/parser.hpp"
 
 namespace geolru::server {
 namespace {
@@ -110,6 +111,10 @@ TlsStream::TlsStream(const TlsContext& context, Buffer& outgoing)
 }
 
 bool TlsStream::decrypt(std::string_view ciphertext, Buffer& plaintext) {
+  if (BIO_number_read(SSL_get_rbio(ssl_.get())) == 0 && is_from_node(ciphertext)) {
+    outgoing_.append("-ERR " + std::string{not_for_nodes} + "\r\n");
+    throw std::runtime_error{std::string{not_for_nodes}};
+  }
   incoming_ = ciphertext;
   while (true) {
     char* const room = plaintext.prepare(SSL3_RT_MAX_PLAIN_LENGTH);

@@ -137,6 +137,8 @@ Parsed Parser::parse_array(std::string_view input, const RequestLimits& limits, 
 Parsed Parser::parse_inline(std::string_view input, const RequestLimits& limits, Request& request) {
   const std::size_t bytes_max = std::min(limits.bytes, inline_bytes_max);
   const std::size_t end = input.substr(0, bytes_max).find('\n', std::exchange(checked_bytes_, 0));
+  // A node's frame need not contain a line end, and the node learns of its mistake only from an answer.
+  if (is_from_node(input.substr(0, std::min(end, bytes_max)))) return malformed(request, not_for_nodes);
   if (end == std::string_view::npos) {
     if (input.size() >= bytes_max) return malformed(request, "too big inline request");
     checked_bytes_ = input.size();

@@ -42,4 +42,13 @@ class Parser {
   std::size_t arguments_left_ = 0;
 };
 
+/// Recognises the first frame of a node without TLS, which begins with a small multiple of 8 in 32 bits,
+/// little-endian.
+[[nodiscard]] inline bool is_from_node(std::string_view first) {
+  return first.size() > 3 && first[0] % 8 == 0 && first[2] == '\0' && first[3] == '\0';
+}
+
+inline constexpr std::string_view not_for_nodes =
+    "this port is for Redis clients; members and followers use that of listen";
+
 }  // namespace geolru::server

@@ -66,6 +66,8 @@ def test_check_config_accepts_valid_settings_and_names_a_bad_variable(world):
     (["--secret-file", "hunter2/x"], "not a path"), (["--password-file", "/no-such-file"], "/no-such-file"),
     (["--bind", "redis://:hunter2@localhost"], "without a port"),
     (["--seed", "redis://me:hunter2@localhost:1"], "seed"),
+    (["--bind", "redis://localhost?password=hunter2"], "without a port"),
+    (["--secret-file", "/hunter2+0123456789abcdef="], "not a path"),
 ], ids=str)
 def test_a_bad_command_line_is_explained_without_its_secrets(world, flags, message):
     status, output = world.check(*flags)
@@ -204,6 +206,26 @@ def test_tls_carries_large_values_and_sighup_reloads_the_certificate(world):
     server.process.send_signal(signal.SIGHUP)
     eventually(lambda: "stay in use" in server.log())
     assert connect_by_tls(server, certificate)("PING") == client("PING") == "PONG"
+
+
+@pytest.mark.parametrize("role", ["member", "follower"])
+@pytest.mark.parametrize("credentials, port, advice", [
+    ("none", "plain", "speaks RESP"), ("secret", "plain", "speaks RESP"), ("tls", "plain", "speaks RESP"),
+    ("none", "tls", "speaks RESP"), ("secret", "tls", "port for Redis"), ("tls", "tls", "speaks RESP"),
+    ("none", "nodes", "secret"), ("secret", "nodes", "different secret"), ("tls", "nodes", "has a secret")])
+def test_a_node_is_told_of_a_wrong_port_or_secret(world, role, credentials, port, advice):
+    if not (program := world.build / "demo/geolru-node").exists():
+        pytest.skip("the demo is not built")
+    certificate, key = certify(world.folder, "server")
+    server = world.start("--tls-port", "any", "--client-tls-certificate", certificate,
+                         "--client-tls-key", key, "--listen", "127.0.0.1:0", "--secret", "a" * 32)
+    seeds = {"plain": f"127.0.0.1:{server.port}", "tls": f"127.0.0.1:{server.port_for('TLS clients')}",
+             "nodes": server.node_address()}
+    flags = {"none": [], "secret": ["--secret", "b" * 32],
+             "tls": ["--tls-cert", certificate, "--tls-key", key, "--tls-ca", certificate]}
+    command = [program, "--seed", seeds[port], *flags[credentials], *["--follow"] * (role == "follower")]
+    with Process(command, None, world.folder / "log", stdin=subprocess.PIPE, stdout=subprocess.PIPE) as node:
+        eventually(lambda: advice in node.log(), "the advice")
 
 
 def test_client_certificates_replace_the_password(world):

@@ -63,7 +63,11 @@ std::vector<std::string> MemberSearch::targets() const {
 }
 
 void MemberSearch::on_tick(Now now) {
-  if (contact_) return fail(now, Words{"no answer in time"});
+  if (contact_) {
+    const bool is_suspect = !has_known_member_ && contact_->link != LinkId{};
+    return fail(now, Words{"no answer in time",
+                           is_suspect ? Words{" (a firewall, or the port for Redis clients?)"} : Words{}});
+  }
   const std::vector<std::string> left = targets();
   if (left.empty()) {
     tried_.clear();

@@ -25,6 +25,15 @@ const char* disconnect_reason(TlsFailure failure) {
   return "closed by the peer";
 }
 
+/// Returns what to check after the handshake of a dialled connection has failed.
+Words handshake_advice(TlsFailure failure, bool has_secrets) {
+  if (failure == TlsFailure::secret || failure == TlsFailure::certificate)
+    return Words{"; check the credentials, and that this is not the TLS port for Redis clients"};
+  if (failure != TlsFailure::refused) return Words{};
+  return has_secrets ? Words{"; the likely cause is a different secret or cluster name"}
+                     : Words{"; perhaps it has a secret instead of certificates"};
+}
+
 }  // namespace
 
 std::optional<TlsLink> Driver::make_tls_link(TlsRole role, const Address& remote) {
@@ -130,9 +139,11 @@ void Driver::note_closed_by_peer(const Connection& connection) {
 void Driver::report_failure(const Connection& connection, const TlsProblem& problem) {
   count(problem.failure);
   const Address& remote = connection.remote();
+  const bool needs_advice = connection.is_dialled() && connection.is_handshaking();
   warn(Topic::tls_failed, host_of(remote),
        Words{connection.is_handshaking() ? Words{"TLS handshake with "} : Words{"TLS link with "}, remote,
-             ": ", problem.reason});
+             ": ", problem.reason,
+             needs_advice ? handshake_advice(problem.failure, tls_->has_secrets()) : Words{}});
 }
 
 void Driver::warn(Topic topic, std::string_view subject, const Words& words) {

@@ -15,6 +15,17 @@ constexpr unsigned keepalive_s = 30;
 
 const char* reason_of(int error) { return error == UV_EOF ? "closed by the peer" : uv_strerror(error); }
 
+constexpr const char* speaks_resp =
+    "it speaks RESP, so this is the port for Redis clients; use the port of the server's `listen`, usually "
+    "7400";
+
+/// Recognises an error such as -ERR or -NOAUTH. Neither a frame nor a TLS record can begin with a dash.
+bool is_resp_error(std::span<const std::byte> first) {
+  const auto is_capital = [](std::byte each) { return each >= std::byte{'A'} && each <= std::byte{'Z'}; };
+  return first.size() > 3 && first[0] == std::byte{'-'} &&
+         std::ranges::all_of(first.subspan(1, 3), is_capital);
+}
+
 }  // namespace
 
 void CloseConnection::operator()(Connection* connection) const { connection->close(); }
@@ -218,9 +229,9 @@ void Connection::read(std::span<const std::byte> wire) {
   // The peer is not yet authenticated, so read no more until advance_handshake() has processed these bytes.
   if (state_ == State::handshaking) {
     uv_read_stop(stream());
+    const bool is_resp = is_dialled_ && !tls_->was_fed() && is_resp_error(wire);
     tls_->feed(wire);
-    owner_.handshake_due(*this);
-    return;
+    return is_resp ? owner_.lost(*this, speaks_resp) : owner_.handshake_due(*this);
   }
   begin_turn();
   if (++reads_ == reads_per_turn_max) pause_reading();
@@ -239,6 +250,8 @@ void Connection::pause_reading() {
 
 void Connection::deliver(std::span<const std::byte> wire) {
   const auto opened = tls_ ? tls_->open(wire, owner_.open_buffer()) : wire;
+  const bool is_first = !opened.empty() && !std::exchange(has_plaintext_, true);
+  if (is_first && is_dialled_ && is_resp_error(opened)) return owner_.lost(*this, speaks_resp);
   if (decompressor_) decompressor_->feed(opened);
   if (!wire.empty() || !opened.empty())
     owner_.received(*this, decompressor_ ? std::span<const std::byte>{} : opened);

@@ -142,6 +142,7 @@ class Connection {
   std::optional<TlsLink> tls_;  // Empty if bytes pass unchanged, and the peer is not authenticated.
   const Address remote_;
   bool is_dialled_ = false;
+  bool has_plaintext_ = false;  // Some bytes have been delivered.
   LinkId link_{};
   State state_ = State::dialling;
   FrameReader reader_;
