@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+import geolru
 from lru_cache.lru_cache import LRUCache
 from lru_cache.lru_cache_distributed import LRUCacheDistributed
 from rig import PATIENCE, Process, eventually, reserved_port
@@ -45,6 +46,11 @@ def test_the_capacity_counts_entries_and_evicts_the_least_recently_used():
     assert all(key in large for key in range(100))
 
 
+def test_the_plain_cache_suggests_its_own_name_for_a_capacity():
+    with pytest.raises(TypeError, match="did you mean capacity_entries"):
+        geolru.Cache(capacity=3)
+
+
 def test_expiration():
     cache = LRUCache()
     assert (cache.maximum_capacity, cache.expiration_time) == (50_000, 49 * 86_400)
@@ -81,6 +87,14 @@ def test_a_first_get_finds_the_value_of_the_cluster(monkeypatch):
             client.set("back", [1])
             assert eventually(lambda: server.get("back")) == [1]
     assert LRUCacheDistributed(str).get(1) == "1"
+
+
+@pytest.mark.parametrize("variable, argument, region", [
+    (" eu\n", None, "eu"), ("eu", "us", "us"), (" ", None, "default")])
+def test_the_region_comes_from_the_argument_or_else_the_variable(monkeypatch, variable, argument, region):
+    monkeypatch.setenv("GEOLRU_REGION", variable)
+    with LRUCacheDistributed(local_address=("127.0.0.1", 0), region=argument).cache as cache:
+        assert cache.members()[0].region == region
 
 
 def test_beyond_loopback_the_secret_is_required():

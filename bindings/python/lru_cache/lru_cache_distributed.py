@@ -4,7 +4,7 @@ import os
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from geolru import Duration
+from geolru import Duration, _options
 
 from .lru_cache import DEFAULT_CAPACITY, DEFAULT_EXPIRATION, LRUCache
 
@@ -18,6 +18,8 @@ class LRUCacheDistributed(LRUCache):
 
     The constructor returns when the node has the cluster's values, or has found no peer in time. Links use
     the secret in the environment variable GEOLRU_SECRET, which is required for addresses beyond loopback.
+    Give each site its own region, in GEOLRU_REGION or the argument `region`, because a miss waits for the
+    nodes of its region.
 
     Args:
         connection_timeout: How long to wait for the remote node, in milliseconds. It is retried afterwards.
@@ -38,6 +40,8 @@ class LRUCacheDistributed(LRUCache):
         secret = os.environ.get("GEOLRU_SECRET", "")
         if secret.strip() and not any(name in options for name in _CREDENTIALS):
             options["secrets"] = [secret]
+        if options.get("region") is None:
+            options["region"] = _options.variable("region") or None
         network = {"connect_timeout": float(connection_timeout) / 1000, "listen": local_address,
                    "seeds": [remote_address] if remote_address else None}
         try:
