@@ -41,7 +41,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
                                           : gossip::WallTime::Follows::nothing,
             setup.store.max_drift, elapsed_by(options.clock)},
       loop{with_callbacks(std::move(setup.loop)), store, clock} {
-  if (options.log) {
+  if (options.log || options.follow || !options.seeds.empty()) {
     for (std::string& line : start_warnings(options, store.options().capacity_bytes, cgroup_memory_limit()))
       loop.log({gossip::Severity::warning, std::move(line)});
   }
