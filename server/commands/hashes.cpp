@@ -26,9 +26,7 @@ void store_fields(Call& call, const Fields& fields) {
   encoded.empty() ? call.draft().erase(true) : call.draft().amend(Type::hash, std::move(encoded));
 }
 
-void count_read(Call& call) {
-  (call.draft().exists() ? call.node.metrics.hits : call.node.metrics.misses).add();
-}
+void count_read(Call& call) { call.drafts.count_read(call.draft().exists()); }
 
 Fields read_fields(Call& call) {
   Fields fields = fields_of(call);

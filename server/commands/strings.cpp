@@ -79,7 +79,7 @@ Lifetime lifetime_of(const Call& call, const StringOptions& options) {
 
 void reply_value(Call& call, std::optional<std::string_view> value) {
   value ? call.reply.bulk(*value) : call.reply.null();
-  (value ? call.node.metrics.hits : call.node.metrics.misses).add();
+  call.drafts.count_read(value.has_value());
 }
 
 void get(Call& call) { reply_value(call, call.draft().value(Type::string)); }

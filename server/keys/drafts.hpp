@@ -13,6 +13,11 @@
 
 namespace geolru::server {
 
+/// The keys for which one run of a command has returned a value, and those for which it has returned none.
+struct ReadCounts {
+  std::size_t hits = 0, misses = 0;
+};
+
 class Drafts {
  public:
   /// If `seen` is given, a key that has expired during the transaction looks as if it were still there.
@@ -53,6 +58,9 @@ class Drafts {
   /// are any, the drafts are worthless, and the command must run again after a fetch.
   [[nodiscard]] const std::vector<std::string>& unfetched() const { return unfetched_; }
 
+  void count_read(bool is_hit) { ++(is_hit ? reads_.hits : reads_.misses); }
+  [[nodiscard]] ReadCounts reads() const { return reads_; }
+
   /// The approximate memory of the drafts and their new values.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
@@ -61,6 +69,7 @@ class Drafts {
   ExpiryRules rules_;
   const SeenKeys* seen_;
   std::size_t bytes_ = 0;
+  ReadCounts reads_;
   DraftsByKey drafts_;
   std::optional<std::string_view> first_written_;
   std::vector<std::string> unfetched_;

@@ -184,6 +184,8 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
 void Overlap::end(Lanes::iterator entry) {
   if (std::exchange(entry->second.is_shared, false)) node_.locks.unshare(entry->first);
   for (const std::size_t step : entry->second.steps) steps_[step].is_final = true;
+  node_.metrics.hits.add(entry->second.drafts->reads().hits);
+  node_.metrics.misses.add(entry->second.drafts->reads().misses);
   entry->second.drafts.reset();
   --running_;
 }

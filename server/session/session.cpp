@@ -286,6 +286,8 @@ bool Session::run(const Command& command, const Request& request, Buffer& out) {
     node_.count_error(&command, reply);
   late_command_ = awaits_answer() || !late_reply_.empty() ? &command : nullptr;
   stopwatch_.count(command);
+  node_.metrics.hits.add(std::exchange(reads_.hits, 0));
+  node_.metrics.misses.add(std::exchange(reads_.misses, 0));
   fetches_.drop_strings();
   decision_.end_request();
   return true;
@@ -315,6 +317,7 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     } else if (!run_in_batch(call)) {
       continue;
     }
+    reads_ = drafts.reads();
     if (sets_aside_expired(drafts.all())) continue;
     const std::optional<std::string_view> key = decided_key(call);
     for (auto& [each, draft] : drafts.all()) {

@@ -148,6 +148,7 @@ class Session final : public Caller {
   const Command* late_command_ =
       nullptr;              // The command for which a job or `reply_later` writes `late_reply_`.
   std::string_view input_;  // During `serve`, the client's bytes that are not consumed yet.
+  ReadCounts reads_;        // Of the last run of the current request.
   bool has_job_ = false;
   bool is_mid_array_ = false;  // The reply of EXEC still lacks elements.
   bool is_held_ = false;
