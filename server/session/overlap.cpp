@@ -26,10 +26,10 @@ bool Overlap::takes(const Command& command, Arguments arguments) {
 }
 
 bool Overlap::add(const Command& command, Arguments arguments, std::string_view key) {
-  if (!steps_.empty()) {
+  if (!items_.empty()) {
     // GETDEL always runs alone. Clients use it to release locks, so it must keep its place in the order.
-    if (command.name == "getdel" || steps_.front().command->name == "getdel") return false;
-    if (steps_.size() == overlapped_commands_max || bytes_ > overlapped_bytes_max) return false;
+    if (command.name == "getdel" || items_.front().command->name == "getdel") return false;
+    if (items_.size() == overlapped_commands_max || bytes_ > overlapped_bytes_max) return false;
     if (has_guessed_ && lanes_.size() >= keys_per_round(node_)) return false;
   }
   const auto [entry, is_new] = lanes_.try_emplace(std::string{key});
@@ -44,10 +44,10 @@ bool Overlap::add(const Command& command, Arguments arguments, std::string_view 
     // The key's value has not arrived, so its size is unknown. Repeated GETEX replies could be huge.
     return false;
   }
-  Step& step = steps_.emplace_back(Step{&command, {arguments.begin(), arguments.end()}});
-  lane.steps.push_back(steps_.size() - 1);
-  run(entry, step);
-  bytes_ += step.reply.size() + lane.drafts->bytes() / lane.steps.size();
+  Item& item = items_.emplace_back(Item{&command, {arguments.begin(), arguments.end()}});
+  lane.items.push_back(items_.size() - 1);
+  run(entry, item);
+  bytes_ += item.reply.size() + lane.drafts->bytes() / lane.items.size();
   for (const std::string_view argument : arguments) bytes_ += argument.size();
   return true;
 }
@@ -57,41 +57,41 @@ void Overlap::see(Lanes::iterator entry, std::optional<FetchedEntry> seen) {
   lane.draft = &lane.drafts.emplace(fetches_, node_.keyspace.rules()).insert(key, std::move(seen));
 }
 
-void Overlap::run(Lanes::iterator entry, Step& step) {
+void Overlap::run(Lanes::iterator entry, Item& item) {
   const std::string_view key = entry->first;
   Lane& lane = entry->second;
   Client& client = caller_.client;
   std::vector<std::string_view>& arguments = node_.workspace.arguments;
-  arguments.assign(step.arguments.begin(), step.arguments.end());
+  arguments.assign(item.arguments.begin(), item.arguments.end());
   Buffer& out = node_.workspace.reply;
   out.truncate(0);
-  Call call{node_,     caller_,      client, *step.command,         arguments,
+  Call call{node_,     caller_,      client, *item.command,         arguments,
             {&key, 1}, *lane.drafts, out,    {out, client.protocol}};
   try {
-    step.command->handler(call);
+    item.command->handler(call);
     lane.has_succeeded = true;
-    lane.is_unconditional = lane.is_unconditional && adds_unconditionally(lane, step, arguments);
+    lane.is_unconditional = lane.is_unconditional && adds_unconditionally(lane, item, arguments);
   } catch (const std::exception& problem) {
     lane.is_unconditional = false;
     out.truncate(0);
     call.reply.error(error_text(problem));
   }
-  step.reply = out.view();
+  item.reply = out.view();
 }
 
-/// Adds a step to the lane's net change. Returns false if the replies could not be told from the decider's result:
+/// Adds an item to the lane's net change. Returns false if the replies could not be told from the decider's result:
 /// an EXPIRE before the first increment may find no key, and only a sum of one sign rules out every overflow.
-bool Overlap::adds_unconditionally(Lane& lane, Step& step, Arguments arguments) {
+bool Overlap::adds_unconditionally(Lane& lane, Item& item, Arguments arguments) {
   if (const std::optional<Lifetime> lifetime = as_plain_expire(arguments)) {
     lane.lifetime = *lifetime;
     return true;
   }
-  if (!step.command->has(Command::increments) || (!lane.added && lane.lifetime.kind != Lifetime::Kind::kept))
+  if (!item.command->has(Command::increments) || (!lane.added && lane.lifetime.kind != Lifetime::Kind::kept))
     return false;
   const std::int64_t before = lane.added.value_or(0), amount = lane.draft->added();
-  if ((before != 0 && (before < 0) != (amount < 0)) || __builtin_add_overflow(before, amount, &step.added))
+  if ((before != 0 && (before < 0) != (amount < 0)) || __builtin_add_overflow(before, amount, &item.added))
     return false;
-  lane.added = step.added;
+  lane.added = item.added;
   return true;
 }
 
@@ -104,7 +104,7 @@ void Overlap::advance(Lanes::iterator entry, Action action) {
   } catch (const std::exception& problem) {
     Buffer out;
     Reply{out, caller_.client.protocol}.error(error_text(problem));
-    for (const std::size_t step : entry->second.steps) steps_[step].reply = out.view();
+    for (const std::size_t item : entry->second.items) items_[item].reply = out.view();
     end(entry);
   }
   release();
@@ -147,10 +147,10 @@ void Overlap::propose(Lanes::iterator entry, bool is_followed) {
 void Overlap::take_replies(Lanes::iterator entry, FetchedEntry written) {
   const Lane& lane = entry->second;
   const std::int64_t sum = lane.added ? to_integer(written.value.view()).value() : 0;
-  for (const std::size_t index : lane.steps) {
-    Step& step = steps_[index];
-    const bool increments = step.command->has(Command::increments);
-    step.reply = ':' + std::to_string(increments ? sum - (lane.added.value_or(0) - step.added) : 1) + "\r\n";
+  for (const std::size_t index : lane.items) {
+    Item& item = items_[index];
+    const bool increments = item.command->has(Command::increments);
+    item.reply = ':' + std::to_string(increments ? sum - (lane.added.value_or(0) - item.added) : 1) + "\r\n";
   }
   if (caller_.client.seen.is_active()) see(entry, std::move(written));
 }
@@ -170,9 +170,9 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
   lane.is_unconditional = lane.is_fetched = false;
   see(entry, std::move(answer.entry));
   std::size_t reply_bytes = 0;
-  for (const std::size_t step : lane.steps) {
-    run(entry, steps_[step]);
-    if ((reply_bytes += steps_[step].reply.size()) > node_.settings.max_buffer_bytes + 2 * value_bytes_max)
+  for (const std::size_t item : lane.items) {
+    run(entry, items_[item]);
+    if ((reply_bytes += items_[item].reply.size()) > node_.settings.max_buffer_bytes + 2 * value_bytes_max)
       throw CommandError{"ERR the replies for this key exceed max_buffer_bytes; nothing was changed"};
   }
   if (lane.draft->change() != Draft::Change::none) return propose(entry);
@@ -183,7 +183,7 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
 
 void Overlap::end(Lanes::iterator entry) {
   if (std::exchange(entry->second.is_shared, false)) node_.locks.unshare(entry->first);
-  for (const std::size_t step : entry->second.steps) steps_[step].is_final = true;
+  for (const std::size_t item : entry->second.items) items_[item].is_final = true;
   node_.metrics.hits.add(entry->second.drafts->reads().hits);
   node_.metrics.misses.add(entry->second.drafts->reads().misses);
   entry->second.drafts.reset();
@@ -191,14 +191,14 @@ void Overlap::end(Lanes::iterator entry) {
 }
 
 void Overlap::release() {
-  for (; answered_ < steps_.size() && steps_[answered_].is_final; ++answered_) {
-    const Step& step = steps_[answered_];
-    if (step.reply.starts_with('-')) node_.count_error(step.command, step.reply);
-    replies_.append(step.reply);
+  for (; answered_ < items_.size() && items_[answered_].is_final; ++answered_) {
+    const Item& item = items_[answered_];
+    if (item.reply.starts_with('-')) node_.count_error(item.command, item.reply);
+    replies_.append(item.reply);
   }
   if (--running_ != 0) return;
   lanes_.clear();
-  steps_ = std::vector<Step>{};
+  items_ = std::vector<Item>{};
   answered_ = bytes_ = 0;
   has_guessed_ = false;
 }

@@ -44,15 +44,15 @@ class Overlap {
   [[nodiscard]] bool is_under_way() const { return running_ != 0; }
 
  private:
-  struct Step {
+  struct Item {
     const Command* command = nullptr;
     std::vector<std::string> arguments;
     std::string reply = {};
-    std::int64_t added = 0;  // The sum of the lane's increments up to and including this step.
+    std::int64_t added = 0;  // The sum of the lane's increments up to and including this item.
     bool is_final = false;   // The lane has ended, so the reply cannot change.
   };
   struct Lane {
-    std::vector<std::size_t> steps;
+    std::vector<std::size_t> items;
     std::optional<Drafts> drafts;
     Draft* draft = nullptr;
     bool is_unconditional = true;
@@ -66,9 +66,9 @@ class Overlap {
   using Lanes = std::map<std::string, Lane, std::less<>>;
 
   void see(Lanes::iterator entry, std::optional<FetchedEntry> seen);
-  void run(Lanes::iterator entry, Step& step);
+  void run(Lanes::iterator entry, Item& item);
   void propose(Lanes::iterator entry, bool is_followed = false);
-  [[nodiscard]] static bool adds_unconditionally(Lane& lane, Step& step,
+  [[nodiscard]] static bool adds_unconditionally(Lane& lane, Item& item,
                                                  std::span<const std::string_view> arguments);
   void take_replies(Lanes::iterator entry, FetchedEntry written);
   void on_swapped(Lanes::iterator entry, Swapped answer);
@@ -82,10 +82,10 @@ class Overlap {
   Waits& waits_;
   Fetches& fetches_;
   Buffer& replies_;
-  std::vector<Step> steps_;
-  std::size_t answered_ = 0;  // The number of leading steps whose replies were appended.
+  std::vector<Item> items_;
+  std::size_t answered_ = 0;  // The number of leading items whose replies were appended.
   Lanes lanes_;
-  std::size_t bytes_ = 0;  // Estimates the memory of the steps and drafts.
+  std::size_t bytes_ = 0;  // Estimates the memory of the items and drafts.
   // The number of unfinished lanes, plus the calls in progress that need `lanes_` to stay alive.
   std::size_t running_ = 0;
   bool has_guessed_ = false, confirms_at_once_ = false;
