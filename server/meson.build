@@ -61,6 +61,7 @@ server_sources = files(
   'session/replies.cpp',
   'session/session.cpp',
   'session/session_batches.cpp',
+  'session/steps.cpp',
   'session/stopwatch.cpp',
   'status.cpp',
   'systemd.cpp',

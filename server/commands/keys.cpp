@@ -17,8 +17,7 @@ void del(Call& call) {
   std::size_t count = 0;
   for (std::size_t i = 0; i < call.keys.size(); ++i) {
     Draft& draft = call.draft(i);
-    const bool is_untouched =
-        draft.change() == Draft::Change::none && !draft.is_hidden() && !call.is_scripted;
+    const bool is_untouched = draft.change() == Draft::Change::none && !draft.is_hidden() && !call.is_nested;
     const KeyPresence presence = call.node.cache.presence(call.keys[i]);
     const bool is_known = is_untouched && presence != KeyPresence::unknown;
     count += is_known ? presence != KeyPresence::absent : draft.exists();

@@ -33,7 +33,7 @@ class ScriptCommands {
       const std::vector<std::string_view> keys{keys_.begin(), keys_.end()};
       Call call{script_.node, script_.caller,        script_.client, command, words, keys, script_.drafts,
                 out,          {out, Protocol::resp2}};
-      call.is_scripted = true;
+      call.is_nested = true;
       command.handler(call);
       for (const std::string_view key : keys) script_.drafts.note_use(key);
     } catch (const CommandError& problem) {

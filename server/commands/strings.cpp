@@ -175,7 +175,8 @@ void mset(Call& call) {
   check_pairs(call);
   call.reply.ok();
   const auto is_large = [](std::string_view word) { return word.size() > small_bytes_max; };
-  if (call.is_scripted || std::ranges::any_of(call.arguments, is_large)) return replace_all(call);
+  if (call.is_nested || !call.drafts.all().empty() || std::ranges::any_of(call.arguments, is_large))
+    return replace_all(call);
   // One call of the cache is faster than drafts, and copies no value.
   std::vector<Entry> entries;
   entries.reserve(call.keys.size());

@@ -57,7 +57,21 @@ std::vector<Command>& command_table() {
 }  // namespace
 
 Draft& Call::draft(std::size_t index) {
-  return drafts.at(keys[index], command.need_of(arguments) > (is_scripted ? Need::nothing : Need::presence));
+  return drafts.at(keys[index], command.need_of(arguments) > (is_nested ? Need::nothing : Need::presence));
+}
+
+bool is_erase(const Command& command) { return command.name == "del" || command.name == "unlink"; }
+
+bool may_store(const Command& command) {
+  return (command.has(Command::writes) || command.has(Command::runs_script)) && !is_erase(command);
+}
+
+bool may_create(const Command& command, Arguments arguments) {
+  for (const auto word : command.has(Command::has_set_options) ? arguments.subspan(3) : Arguments{}) {
+    if (is_word(word, "tags")) break;
+    if (is_word(word, "xx")) return false;
+  }
+  return may_store(command) && !command.has(Command::needs_value);
 }
 
 Need Command::need_of(Arguments arguments) const {

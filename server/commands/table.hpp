@@ -30,7 +30,7 @@ struct Call {
   Drafts& drafts;
   Buffer& out;
   Reply reply;
-  bool is_scripted = false;                 ///< A script has called the command.
+  bool is_nested = false;                   ///< It is part of a script, or of a step that needs a decider.
   std::optional<Fetches::Strings> strings;  ///< The values of the keys, if `reads_strings` could be used.
 
   /// Returns the draft of one of `keys`.
@@ -97,6 +97,11 @@ struct Command {
     return arity < 0 ? count >= static_cast<std::size_t>(-arity) : count == static_cast<std::size_t>(arity);
   }
 };
+
+[[nodiscard]] bool is_erase(const Command& command);
+[[nodiscard]] bool may_store(const Command& command);
+/// Returns false if the command stores nothing under an absent key.
+[[nodiscard]] bool may_create(const Command& command, Arguments arguments);
 
 // The entries of most commands on one key.
 [[nodiscard]] constexpr Command reading(std::string_view name, int arity, void (*handler)(Call&)) {

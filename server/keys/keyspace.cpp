@@ -56,6 +56,10 @@ bool Keyspace::is_session(std::string_view key) const {
   return longest_match(options_.session_keys, key) > longest_match(options_.database_keys, key);
 }
 
+bool Keyspace::is_row(std::string_view key) const {
+  return longest_match(options_.database_keys, key) > longest_match(options_.session_keys, key);
+}
+
 std::string Keyspace::name_to_log(std::string_view key) const {
   const std::ptrdiff_t listed =
       std::max(longest_match(options_.session_keys, key), longest_match(options_.kept_keys, key));

@@ -33,6 +33,8 @@ class Keyspace {
   /// Throws TRYAGAIN if one of the keys is a withheld session or kept key, because a miss would log its user out.
   void require_sessions(std::span<const std::string_view> keys) const;
   [[nodiscard]] bool is_session(std::string_view key) const;
+  /// Returns true if the rule of `database_keys` applies to the key.
+  [[nodiscard]] bool is_row(std::string_view key) const;
   /// Returns the words for a key in the log. A listed key's id may be a secret, so only its prefix appears.
   [[nodiscard]] std::string name_to_log(std::string_view key) const;
   /// Returns false if `commit` can write the draft.

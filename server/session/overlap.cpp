@@ -25,13 +25,19 @@ bool Overlap::takes(const Command& command, Arguments arguments) {
   return command.keys.last == 1 && command.need_of(arguments) == Need::rewrite;
 }
 
-bool Overlap::add(const Command& command, Arguments arguments, std::string_view key) {
-  if (!items_.empty()) {
-    // GETDEL always runs alone. Clients use it to release locks, so it must keep its place in the order.
-    if (command.name == "getdel" || items_.front().command->name == "getdel") return false;
-    if (items_.size() == overlapped_commands_max || bytes_ > overlapped_bytes_max) return false;
-    if (has_guessed_ && lanes_.size() >= keys_per_round(node_)) return false;
-  }
+bool Overlap::has_room_for(const Command& command, std::string_view key) const {
+  if (items_.empty()) return true;
+  // GETDEL always runs alone. Clients use it to release locks, so it must keep its place in the order.
+  if (command.name == "getdel" || items_.front().command->name == "getdel") return false;
+  if (items_.size() == overlapped_commands_max || bytes_ > overlapped_bytes_max) return false;
+  if (has_guessed_ && lanes_.size() >= keys_per_round(node_)) return false;
+  // If the key's value has not arrived, its size is unknown. Repeated GETEX replies could then be huge.
+  const auto lane = command.name == "getex" ? lanes_.find(key) : lanes_.end();
+  return lane == lanes_.end() || lane->second.draft->seen();
+}
+
+void Overlap::add(const Command& command, Arguments arguments, std::string_view key,
+                  bool may_be_unconditional) {
   const auto [entry, is_new] = lanes_.try_emplace(std::string{key});
   Lane& lane = entry->second;
   if (is_new) {
@@ -40,16 +46,14 @@ bool Overlap::add(const Command& command, Arguments arguments, std::string_view 
     if (lane.draft->seen()) bytes_ += lane.draft->seen()->value.size();
     has_guessed_ = has_guessed_ || (!lane.draft->seen() && !lane.is_fetched &&
                                     node_.cache.presence(key) != KeyPresence::absent);
-  } else if (!lane.draft->seen() && command.name == "getex") {
-    // The key's value has not arrived, so its size is unknown. Repeated GETEX replies could be huge.
-    return false;
   }
+  lane.is_unconditional = lane.is_unconditional && may_be_unconditional;
+  lane.has_reads = lane.has_reads || command.has(Command::reads);
   Item& item = items_.emplace_back(Item{&command, {arguments.begin(), arguments.end()}});
   lane.items.push_back(items_.size() - 1);
   run(entry, item);
   bytes_ += item.reply.size() + lane.drafts->bytes() / lane.items.size();
   for (const std::string_view argument : arguments) bytes_ += argument.size();
-  return true;
 }
 
 void Overlap::see(Lanes::iterator entry, std::optional<FetchedEntry> seen) {
@@ -82,6 +86,7 @@ void Overlap::run(Lanes::iterator entry, Item& item) {
 /// Adds an item to the lane's net change. Returns false if the replies could not be told from the decider's result:
 /// an EXPIRE before the first increment may find no key, and only a sum of one sign rules out every overflow.
 bool Overlap::adds_unconditionally(Lane& lane, Item& item, Arguments arguments) {
+  if (item.command->has(Command::reads)) return true;
   if (const std::optional<Lifetime> lifetime = as_plain_expire(arguments)) {
     lane.lifetime = *lifetime;
     return true;
@@ -147,12 +152,16 @@ void Overlap::propose(Lanes::iterator entry, bool is_followed) {
 void Overlap::take_replies(Lanes::iterator entry, FetchedEntry written) {
   const Lane& lane = entry->second;
   const std::int64_t sum = lane.added ? to_integer(written.value.view()).value() : 0;
+  if (caller_.client.seen.is_active() || lane.has_reads) see(entry, std::move(written));
   for (const std::size_t index : lane.items) {
     Item& item = items_[index];
+    if (item.command->has(Command::reads)) {
+      run(entry, item);
+      continue;
+    }
     const bool increments = item.command->has(Command::increments);
     item.reply = ':' + std::to_string(increments ? sum - (lane.added.value_or(0) - item.added) : 1) + "\r\n";
   }
-  if (caller_.client.seen.is_active()) see(entry, std::move(written));
 }
 
 void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {

@@ -22,6 +22,7 @@ struct Command;
 /// This class fetches no values. If this node lacks a key, the lane first runs as if the key were absent. A
 /// lane of increments and plain EXPIREs is *unconditional*: it sends their sum and the last TTL, which the decider
 /// applies to its own entry. So such lanes never conflict, however many clients share the key.
+/// A step of a transaction is a single lane, and may have reads too.
 ///
 /// Lanes advance from the cache's callbacks, so they finish even if the client has disconnected.
 class Overlap {
@@ -33,9 +34,12 @@ class Overlap {
   Overlap& operator=(const Overlap&) = delete;
 
   [[nodiscard]] static bool takes(const Command& command, std::span<const std::string_view> arguments);
-  /// Runs a command on its key's draft. Returns false if the command must wait until the earlier commands
-  /// have finished. The first command is always accepted.
-  bool add(const Command& command, std::span<const std::string_view> arguments, std::string_view key);
+  /// Returns false if the command must wait until the earlier commands have finished.
+  [[nodiscard]] bool has_room_for(const Command& command, std::string_view key) const;
+  /// Runs a command on its key's draft. `may_be_unconditional` must be false if the command changes what an
+  /// earlier command of the lane has read.
+  void add(const Command& command, std::span<const std::string_view> arguments, std::string_view key,
+           bool may_be_unconditional);
   /// Returns true if a lane assumed that its key is absent, although another node may hold the key.
   [[nodiscard]] bool has_guessed() const { return has_guessed_; }
   /// Sends each lane's change to its decider. As the lanes end, possibly during this call, appends the
@@ -59,7 +63,7 @@ class Overlap {
     // The net change of an unconditional lane.
     std::optional<std::int64_t> added = std::nullopt;
     Lifetime lifetime{Lifetime::Kind::kept};
-    bool is_fetched = false, has_succeeded = false, is_shared = false;
+    bool is_fetched = false, has_succeeded = false, is_shared = false, has_reads = false;
     std::uint64_t turn = 0;
     unsigned conflicts = 0;
   };

@@ -17,21 +17,6 @@ constexpr std::size_t jobs_max = 1024;
 constexpr std::size_t arguments_max = std::size_t{1} << 20;
 constexpr RequestLimits unauthenticated_limits{.bytes = std::size_t{16} << 10, .arguments = 10};
 
-bool is_erase(const Command& command) { return command.name == "del" || command.name == "unlink"; }
-
-bool may_store(const Command& command) {
-  return (command.has(Command::writes) || command.has(Command::runs_script)) && !is_erase(command);
-}
-
-/// Returns false if the command stores nothing under an absent key.
-bool may_create(const Command& command, Arguments arguments) {
-  for (const auto word : command.has(Command::has_set_options) ? arguments.subspan(3) : Arguments{}) {
-    if (is_word(word, "tags")) break;
-    if (is_word(word, "xx")) return false;
-  }
-  return may_store(command) && !command.has(Command::needs_value);
-}
-
 /// Returns the error for a command that may not run, or an empty string.
 std::string why_refused(const Command* command, Arguments arguments, const Client& client) {
   if (command == nullptr) return why_unknown(arguments);
@@ -157,6 +142,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     if (is_queued && executing_.empty()) {
       client.overrides_caching = false;
       last_writes_ = {};
+      steps_ = {};
       for (const std::string& key : client.seen.end())
         node_.keyspace.note_write(client, node_.cache.erase(key), key);
     }
@@ -192,19 +178,40 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
   if (client.database != 0) node_.workspace.prefixed_keys.clear();
   const bool may_batch =
       client.is_authenticated && !client.has_given_up && !transaction && !node_.is_loading();
+  const bool may_run = may_batch && !client.only_listens();
+  step_ = is_executing_transaction() && (may_run || decision_.is_proposed()) ? steps_.advance_to(position())
+                                                                             : nullptr;
   if (may_batch && !client.overrides_caching && !client.is_subscribed() &&
-      (!node_.locks.has_owners() || fetches_.is_mid_read())) {
+      (step_ == nullptr || step_->is_plain_set) && (!node_.locks.has_owners() || fetches_.is_mid_read())) {
     if (is_plain_get(request) && can_read_strings() && !node_.withholds) return serve_reads(input, out);
-    if (const std::size_t size = serve_writes(input, out); size != 0) return size;
+    const std::size_t end =
+        is_executing_transaction() ? steps_.end_of_plain_sets() - position() : input.size();
+    if (const std::size_t size = serve_writes(input.substr(0, end), out); size != 0) return size;
   }
-  if (may_batch && !client.only_listens() && !fetches_.is_mid_read()) {
+  if (may_run && !fetches_.is_mid_read()) {
     if (const std::size_t size = serve_rewrites(input); size != 0 || is_held_) return size;
   }
+  if (step_ != nullptr) return serve_step(out);
   if (!dispatch(request, out)) return 0;
   if (!transaction && !is_executing_transaction() && client.last_command != "client|caching")
     client.overrides_caching = false;
   node_.metrics.commands.add();
   return request.size;
+}
+
+std::size_t Session::serve_step(Buffer& out) {
+  const Request request{.arguments = {{}, step_->key}, .size = step_->end - step_->begin};
+  if (!run(step_->whole, request, out)) return 0;
+  // Under NOLOOP, the step's write has silently ended the tracking that the step's reads need.
+  if (client.skips_own_writes && client.tracks_reads() && step_->reads != 0)
+    node_.tracking.on_read(stored_key(step_->key), client.id);
+  for (const auto& [command, error] : steps_.finish()) {
+    if (!error.empty()) node_.count_error(command, error);
+    client.last_command = command->name;
+    stopwatch_.count(*command);
+    node_.metrics.commands.add();
+  }
+  return steps_.answered_bytes();
 }
 
 RequestLimits Session::limits() const {
@@ -245,7 +252,9 @@ bool Session::dispatch(const Request& request, Buffer& out) {
            "LOADING this server is still copying the data of its cluster; try again, or use another server",
            reply);
   } else if (transaction && !command->has(Command::never_queued)) {
+    const std::size_t begin = transaction->requests.size();
     Reply{transaction->requests, client.protocol}.bulks(arguments);
+    steps_.add(*command, request, begin, transaction->requests.size());
     ++transaction->count;
     command->keys.for_each(arguments, [&, &queued = *transaction](std::string_view key) {
       const auto [last_write, is_new] = queued.last_writes.try_emplace(std::hash<std::string_view>{}(key));
@@ -263,7 +272,9 @@ bool Session::dispatch(const Request& request, Buffer& out) {
 /// server before the client's earlier writes, or the lock's next holder would read old data. Other erases do
 /// not wait, so that a bulk pipeline needs no round trip for each.
 bool Session::may_release_lock(const Command& command, const Request& request) const {
-  if (!node_.settings.cache.confirm_writes || !is_erase(command)) return false;
+  if (!node_.settings.cache.confirm_writes ||
+      !(step_ != nullptr ? step_->ends_with_erase : is_erase(command)))
+    return false;
   const Pipeline rest = pipeline_behind(request.size);
   if (is_executing_transaction()) return rest.queued.empty();
   Request next;
@@ -280,16 +291,26 @@ bool Session::run(const Command& command, const Request& request, Buffer& out) {
   } catch (const std::exception& problem) {
     if (waits_.is_waiting()) throw;  // The late answer would go to the next request, so the connection ends.
     out.truncate(size_before);
-    Reply{out, client.protocol}.error(error_text(problem));
+    Reply reply{out, client.protocol};
+    step_ != nullptr ? steps_.fail(error_text(problem), executing_.view(), reply)
+                     : reply.error(error_text(problem));
   }
-  if (const std::string_view reply = out.view().substr(size_before); reply.starts_with('-'))
-    node_.count_error(&command, reply);
-  late_command_ = awaits_answer() || !late_reply_.empty() ? &command : nullptr;
-  stopwatch_.count(command);
+  if (step_ == nullptr) {
+    if (const std::string_view reply = out.view().substr(size_before); reply.starts_with('-'))
+      node_.count_error(&command, reply);
+    late_command_ = awaits_answer() || !late_reply_.empty() ? &command : nullptr;
+    stopwatch_.count(command);
+  }
   node_.metrics.hits.add(std::exchange(reads_.hits, 0));
   node_.metrics.misses.add(std::exchange(reads_.misses, 0));
   fetches_.drop_strings();
   decision_.end_request();
+  return true;
+}
+
+bool Session::execute(Call& call) {
+  if (step_ != nullptr) return steps_.run(call, executing_.view());
+  call.command.handler(call);
   return true;
 }
 
@@ -302,14 +323,17 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     if (node_.locks.has_owners() && std::ranges::any_of(keys, is_locked)) return false;
     Drafts drafts{fetches_, node_.keyspace.rules(), &client.seen};
     Call call{node_, *this, client, command, request.arguments, keys, drafts, out, {out, client.protocol}};
+    Need need = command.need_of(request.arguments);
+    if (step_ != nullptr && step_->overwrites_first && !fetches_.is_mid_read())
+      need = std::min(need, Need::presence);
     if (command.has(Command::reads_strings) && can_read_strings()) {
       call.strings = fetches_.read_strings(keys, rest);
       if (!call.strings) return false;
-    } else if (!fetches_.gather(keys, command.need_of(request.arguments), rest)) {
+    } else if (!fetches_.gather(keys, need, rest)) {
       return false;
     }
     if (!may_join_batch(call)) {
-      command.handler(call);
+      if (!execute(call)) continue;
     } else if (node_.batches.holds_back(client.id, keys[0])) {
       fetches_.on_waiting();
       is_held_ = true;
@@ -320,8 +344,9 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     reads_ = drafts.reads();
     if (sets_aside_expired(drafts.all())) continue;
     const std::optional<std::string_view> key = decided_key(call);
+    const std::size_t request_end = step_ != nullptr ? steps_.answered_bytes() : request.size;
     for (auto& [each, draft] : drafts.all()) {
-      if (draft.change() != Draft::Change::erased || !is_saved_later(each, request.size)) continue;
+      if (draft.change() != Draft::Change::erased || !is_saved_later(each, request_end)) continue;
       key ? draft.erase(true) : draft.hide();  // An atomic erase cannot be put off.
     }
     if (holds_back(drafts.all(), key.has_value())) {
@@ -359,8 +384,7 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
 /// ends at `request_end` of its remaining bytes.
 bool Session::is_saved_later(std::string_view key, std::size_t request_end) const {
   const auto last_write = last_writes_.find(std::hash<std::string_view>{}(client_key(key)));
-  return last_write != last_writes_.end() &&
-         last_write->second > transaction_bytes_ - executing_.size() + request_end &&
+  return last_write != last_writes_.end() && last_write->second > position() + request_end &&
          node_.keyspace.is_session(key);
 }
 

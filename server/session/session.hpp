@@ -18,16 +18,15 @@
 #include "server/session/fetches.hpp"
 #include "server/session/overlap.hpp"
 #include "server/session/replies.hpp"
+#include "server/session/steps.hpp"
 #include "server/session/stopwatch.hpp"
 #include "server/session/waits.hpp"
 
 namespace geolru::server {
 
-struct Call;
-struct Command;
-
 /// Serves a client's requests in order. A request that has to wait for another node is not consumed: the
-/// session pauses, and serves it again when the values are there.
+/// session pauses, and serves it again when the values are there. The steps of a transaction are served
+/// one after another, each like a single request.
 class Session final : public Caller {
  public:
   Session(Node& node, Transport& transport, ClientId id);
@@ -108,12 +107,17 @@ class Session final : public Caller {
 
   std::size_t serve_leading_hits(Buffer& out);
   std::size_t serve_rewrites(std::string_view input);
+  std::size_t serve_step(Buffer& out);
 
   // These return false if the request must wait, and be served again.
   bool dispatch(const Request& request, Buffer& out);
   bool run(const Command& command, const Request& request, Buffer& out);
   bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
 
+  /// Runs the command or the current step on the drafts. Returns false if it must run again.
+  [[nodiscard]] bool execute(Call& call);
+  [[nodiscard]] bool may_overlap(const Command& command, std::string_view key, std::size_t begin,
+                                 std::size_t end);
   [[nodiscard]] bool may_join_batch(const Call& call) const;
   [[nodiscard]] bool run_in_batch(Call& call);
   [[nodiscard]] bool prefers_batch(const Command& command, std::string_view key,
@@ -123,6 +127,8 @@ class Session final : public Caller {
   [[nodiscard]] bool can_read_strings() const {
     return fetches_.can_read_strings() && !client.seen.is_active();
   }
+  /// Returns how many bytes of the running transaction have been served.
+  [[nodiscard]] std::size_t position() const { return transaction_bytes_ - executing_.size(); }
   [[nodiscard]] bool awaits_answer() const { return waits_.is_waiting() || has_job_; }
   [[nodiscard]] bool sets_aside_expired(const DraftsByKey& drafts);
   [[nodiscard]] bool is_saved_later(std::string_view key, std::size_t request_end) const;
@@ -162,6 +168,8 @@ class Session final : public Caller {
   std::unordered_map<std::size_t, std::size_t> last_writes_;  // Those of the running transaction.
   std::size_t transaction_bytes_ = 0;                         // The size of `executing_` at its start.
   Buffer invalidations_;                                      // And other messages to a subscriber.
+  Steps steps_;
+  const Step* step_ = nullptr;  // The current request, if it is a step of several commands.
   Overlap overlap_{node_, *this, waits_, fetches_, late_reply_};
   std::string violation_;
 };

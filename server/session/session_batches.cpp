@@ -46,17 +46,6 @@ class LastSets {
   std::size_t indexed_ = 0;
 };
 
-/// Returns true if the command erases its key for some entry of that key. This node's entry cannot tell, since
-/// the decider may have another. An erase may release a lock, so it must follow a transaction's earlier writes.
-bool may_erase(const Command& command, Arguments arguments) {
-  const auto is_absolute = [](std::string_view word) {
-    return is_word(word, "exat") || is_word(word, "pxat");
-  };
-  return command.name == "hdel" || command.name.ends_with("expireat") ||
-         (command.name.ends_with("expire") && to_integer(arguments[2]).value_or(0) <= 0) ||
-         std::ranges::any_of(arguments.subspan(2), is_absolute);
-}
-
 }  // namespace
 
 /// Parses the request after those of a batch, and leaves any error to `serve_next`.
@@ -123,27 +112,37 @@ std::size_t Session::serve_leading_hits(Buffer& out) {
   return served == 0 ? 0 : space.request_ends[served - 1];
 }
 
-/// Starts consecutive single-key read-modify-write commands together, and returns the bytes consumed. Returns
-/// 0 if the first request is no such command, or must wait for a key's lock.
+/// Returns whether Overlap may take the command or step between these positions of the input. For the first
+/// one, makes the session wait if the key is locked.
+bool Session::may_overlap(const Command& command, std::string_view key, std::size_t begin, std::size_t end) {
+  // Only `run_when_gathered` can pretend that a key is there or gone, tell a save from a logout, and track reads.
+  if (client.seen.is_ending(key) || client.seen.hidden().contains(key) || is_saved_later(key, end) ||
+      (command.has(Command::reads) && (client.tracks_reads() || node_.withholds)))
+    return false;
+  if (prefers_batch(command, key, end) || !overlap_.has_room_for(command, key)) return false;
+  constexpr auto access = KeyLocks::Access::proposal;
+  return begin == 0 ? !holds_back(key, access) : node_.locks.allows(client.id, key, access);
+}
+
+/// Starts one step of a transaction, or consecutive single-key read-modify-write commands of a pipeline, and
+/// returns the bytes consumed. Returns 0 if Overlap cannot take the first request, or if its key is locked.
 std::size_t Session::serve_rewrites(std::string_view input) {
   const Request& request = node_.workspace.request;
+  if (is_executing_transaction())
+    input = input.substr(0, step_ != nullptr ? step_->end - step_->begin : request.size);
+  if (step_ != nullptr &&
+      (!step_->fits_overlap || step_->whole.need != Need::rewrite || !is_plain_key(step_->key) ||
+       !may_overlap(step_->whole, stored_key(step_->key), 0, input.size())))
+    return 0;
   std::size_t end = 0;
   do {
     const Arguments arguments = request.arguments;
     const Command* const command = arguments.empty() ? nullptr : find_command(arguments);
-    if (command == nullptr || !command->accepts(arguments.size()) || !Overlap::takes(*command, arguments) ||
-        !is_plain_key(arguments[1]))
-      break;
+    if (command == nullptr || !command->accepts(arguments.size())) break;
+    if (step_ == nullptr && (!Overlap::takes(*command, arguments) || !is_plain_key(arguments[1]))) break;
     const std::string_view key = stored_key(arguments[1]);
-    // Only `run_when_gathered` can pretend that a key is there or gone, and tell a save from a logout.
-    if (client.seen.is_ending(key) || client.seen.hidden().contains(key) ||
-        is_saved_later(key, end + request.size))
-      break;
-    if (end != 0 && is_executing_transaction() && may_erase(*command, arguments)) break;
-    if (prefers_batch(*command, key, end + request.size)) break;
-    constexpr auto access = KeyLocks::Access::proposal;
-    if (end == 0 ? holds_back(key, access) : !node_.locks.allows(client.id, key, access)) break;
-    if (!overlap_.add(*command, arguments, key)) break;
+    if (step_ == nullptr && !may_overlap(*command, key, end, end + request.size)) break;
+    overlap_.add(*command, arguments, key, step_ == nullptr || step_->is_unconditional);
     end += request.size;
     client.last_command = command->name;
     stopwatch_.count(*command);
@@ -160,7 +159,10 @@ std::size_t Session::serve_rewrites(std::string_view input) {
 
 /// Returns true if a swap of this client alone would probably conflict. A long pipeline forms its own batch.
 bool Session::prefers_batch(const Command& command, std::string_view key, std::size_t request_end) const {
-  if (command.has(Command::increments) || as_plain_expire(node_.workspace.request.arguments)) return false;
+  if (step_ != nullptr
+          ? step_->is_unconditional
+          : command.has(Command::increments) || as_plain_expire(node_.workspace.request.arguments))
+    return false;
   const Pipeline rest = pipeline_behind(request_end);
   return rest.queued.size() + rest.input.size() <= short_pipeline_bytes &&
          (node_.locks.is_in_use(key) || node_.batches.contains(key));
@@ -176,7 +178,7 @@ bool Session::run_in_batch(Call& call) {
   const Draft* const so_far = node_.batches.draft_of(call.keys[0]);
   if (so_far != nullptr) call.drafts.adopt(call.keys[0], *so_far);
   try {
-    call.command.handler(call);
+    if (!execute(call)) return false;
     const DraftsByKey& drafts = call.drafts.all();
     if (drafts.size() == 1 && drafts.contains(call.keys[0]) && call.drafts.unfetched().empty()) return true;
   } catch (const CommandError&) {

@@ -1,5 +1,6 @@
 #include "server/session/stopwatch.hpp"
 
+#include <algorithm>
 #include <limits>
 
 #include "server/commands/table.hpp"
@@ -44,8 +45,9 @@ void Stopwatch::on_served(Time now, std::string_view input, bool is_answered) {
 void Stopwatch::stop(Time now, std::string_view input) {
   is_running_ = false;
   lap_.time = now - began_;
-  const Command& first = *lap_.commands.front().first;
-  const bool may_write = first.has(Command::writes) || first.has(Command::runs_script);
+  const bool may_write = std::ranges::any_of(lap_.commands, [](const auto& each) {
+    return each.first->has(Command::writes) || each.first->has(Command::runs_script);
+  });
   if (!may_write || client_.unconfirmed_writes.tokens().empty()) return record(lap_, input);
   if (!input.empty()) keep_request(input);
   record(unconfirmed_, {});

@@ -78,7 +78,7 @@ def test_an_erase_and_a_write_in_one_transaction_are_a_save(world, size):
         assert client("GET", key) == b"3"
         # These writes store nothing, so the erase is a logout after all.
         assert transaction(client, ["DEL", key], ["SET", key, 4, "XX"], ["EXPIRE", key, 60]) == [1, None, 0]
-        assert transaction(client, *replace) == [0, [], 1, 0] and client("EXISTS", key) == 0
+        assert transaction(client, *replace) == [0, [], 1, 1] and client("EXISTS", key) == 0
 
 
 @pytest.mark.parametrize("size", [1, 3])

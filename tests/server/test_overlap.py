@@ -63,28 +63,6 @@ def test_a_frozen_decider_holds_up_later_commands_but_not_other_keys(region, rel
     assert [client.read() for _ in keys] == [1] * len(keys)
 
 
-@pytest.mark.parametrize("release", [["DEL"], ["GETDEL"], ["EXPIRE", 0], ["PEXPIREAT", 1], ["HDEL", "f"],
-                                     ["GETEX", "EXAT", 1], ["SET", 1, "XX", "PXAT", 1]])
-def test_a_transaction_overlaps_its_commands_but_not_a_release(region, release):  # noqa: F811
-    client, other = region[0].connect(), region[0].connect()
-    keys = [f"queued:{release[0]}:{i}" for i in range(90)]
-    locks = [f"lock:{release[0]}:{i}" for i in range(10)]
-    client.pipeline([["HSET", lock, "f", 1] if release[0] == "HDEL" else ["SET", lock, 1] for lock in locks])
-    commands = [words for key in keys for words in (["HSET", key, "f", 1], ["EXPIRE", key, 500])]
-    commands += [[release[0], lock, *release[1:]] for lock in locks]
-
-    def is_written(key):
-        return other("GEOLRU.WHY", key).startswith(b"served")
-
-    client.pipeline([["MULTI"], *commands])
-    with region[1].frozen():
-        client.send(encode("EXEC"))
-        eventually(lambda: any(map(is_written, keys[-25:])))
-        is_locked = all(map(is_written, locks))
-        assert is_locked and not all(map(is_written, keys[:-25]))
-    assert client.read()[:2 * len(keys)] == [1] * 2 * len(keys)
-
-
 def test_a_blocked_wait_takes_no_thread(region):  # noqa: F811
     clients = [region[0].connect() for _ in range(30)]
     for client in clients:

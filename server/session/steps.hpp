@@ -1,0 +1,78 @@
+// server/session/steps.hpp – divides a transaction into atomic steps, and runs a step's commands on one draft.
+// Use it only on the event loop's thread.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/commands/table.hpp"
+
+namespace geolru::server {
+
+/// Consecutive commands of a transaction that all have the same single key.
+struct Step {
+  void add(const Command& command, Arguments arguments);
+
+  std::string key;                 ///< As the client names it.
+  std::size_t begin = 0, end = 0;  ///< Positions in the transaction's requests.
+  std::size_t count = 0;           ///< The number of commands that were added.
+  /// Describes the step as one command, whose only argument is the key. `Need::rewrite` asks for a decider.
+  Command whole{.keys = one_key};
+  bool is_plain_set = false;      ///< It is a small SET with EXPIREs, which a batch of sets can take.
+  bool fits_overlap = true;       ///< Overlap can run it.
+  bool is_unconditional = true;   ///< It only increments and expires, and its result tells all its replies.
+  bool overwrites_first = false;  ///< It begins with a plain SET or DEL, so the old value cannot matter.
+  bool ends_with_erase = false;
+  bool follows_erase = false;  ///< It is the rest of a step whose erase of a row was committed by itself.
+  std::size_t reads = 0;
+  bool reads_expiry = false;
+};
+
+/// The steps of one transaction that have several commands. Any other command is a step by itself.
+///
+/// A run ends a step early in three cases, and the remaining commands then form the next step:
+///   - A script uses another key or is aborted, and so becomes a step of its own.
+///   - A row of `database_keys` is erased and written again. The rule for rows needs that erase.
+///   - The replies exceed a quarter of `max_buffer_bytes`, apart from the largest.
+class Steps {
+ public:
+  /// Called for each queued command, with its place in the transaction's requests.
+  void add(const Command& command, const Request& request, std::size_t begin, std::size_t end);
+
+  /// Returns the step that begins at `position`, or null. Positions must not decrease.
+  [[nodiscard]] const Step* advance_to(std::size_t position);
+  /// Returns where the first remaining step begins that a batch of sets cannot take.
+  [[nodiscard]] std::size_t end_of_plain_sets();
+
+  // The following concern the step that `advance_to` has returned. `requests` begin with its commands.
+
+  /// Runs the commands. A command that fails does not undo the others. Returns false if the step has changed,
+  /// and must run again on new drafts.
+  [[nodiscard]] bool run(Call& whole, std::string_view requests);
+  /// Answers every command with `error`, because the step could not be committed.
+  void fail(const std::string& error, std::string_view requests, Reply reply);
+  /// Returns the size of the commands that the last `run` or `fail` has answered.
+  [[nodiscard]] std::size_t answered_bytes() const { return answered_bytes_; }
+
+  struct Answered {
+    const Command* command;
+    std::string error;  ///< Empty unless the command has failed.
+  };
+  /// Removes the answered commands from the step, and returns them.
+  [[nodiscard]] std::vector<Answered> finish();
+
+ private:
+  [[nodiscard]] const Command* parse_next(std::string_view requests, Request& request) const;
+  [[nodiscard]] bool run_command(Call& call);
+  void restart();
+
+  std::vector<Step> steps_;  // Only the last one may have a single command.
+  std::size_t current_ = 0, first_unbatched_ = 0;
+  std::vector<Answered> answered_;
+  std::size_t answered_bytes_ = 0;
+  std::size_t commands_max_ = std::string::npos;  // A script limits the run to this many commands.
+  bool stops_at_erase_ = false;
+};
+
+}  // namespace geolru::server
