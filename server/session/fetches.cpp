@@ -156,6 +156,7 @@ void Fetches::take(const std::vector<Results::iterator>& wanted,
     largest = std::max(largest, size);
     if (is_ahead && size != 0 && bytes > node_.settings.max_buffer_bytes) {
       results_.erase(wanted[i]);
+      has_dropped_values_ = true;
       continue;
     }
     Result& result = wanted[i]->second;
@@ -167,6 +168,10 @@ void Fetches::take(const std::vector<Results::iterator>& wanted,
 }
 
 void Fetches::look_ahead(const Pipeline& rest) {
+  // Examining the same requests again for each one that waits would take quadratic time.
+  const bool is_examined = covered_bytes_ > rest.served_bytes || rest.queued.size() > uncovered_queued_bytes_;
+  if (has_round_ && is_examined && !has_dropped_values_) return;
+  has_dropped_values_ = false;
   // Of an earlier round, only the values stay that their requests have yet to use.
   std::erase_if(results_, [&](const Results::value_type& each) {
     return each.second.request != request_ && !(each.second.is_unused && each.second.entry);
@@ -175,6 +180,8 @@ void Fetches::look_ahead(const Pipeline& rest) {
   const Forecast coming = forecast(rest, keys_per_round(node_));
   has_round_ = true;
   covered_bytes_ = rest.served_bytes + coming.input_bytes;
+  uncovered_queued_bytes_ =
+      rest.queued.empty() ? std::string::npos : rest.queued.size() - coming.queued_bytes;
   std::vector<Results::iterator> wanted;
   for (const auto& [key, need] : coming.needs)
     if (!results_.contains(key) && !settle(key, need)) wanted.push_back(prepare(key, need));
@@ -215,6 +222,7 @@ void Fetches::on_served(std::size_t input_bytes, bool is_executing_transaction) 
   further_rounds_ = 0;
   further_keys_ = std::vector<std::string>{};
   covered_bytes_ -= std::min(covered_bytes_, input_bytes);
+  if (!is_executing_transaction) uncovered_queued_bytes_ = std::string::npos;
   has_round_ = has_round_ && (covered_bytes_ != 0 || is_executing_transaction);
   if (!has_round_) results_.clear();
 }

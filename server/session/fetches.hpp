@@ -121,6 +121,9 @@ class Fetches {
   bool is_unavailable_ = false;  // A value that the current request needs exists, but has not arrived.
   bool has_round_ = false;
   std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.
+  // The size of the running transaction's tail that the round has not examined, or npos for all of it.
+  std::size_t uncovered_queued_bytes_ = std::string::npos;
+  bool has_dropped_values_ = false;  // The round's values exceeded `max_buffer_bytes`.
   Values strings_;
   std::size_t strings_read_ = 0, strings_skipped_ = 0;
 };

@@ -86,11 +86,11 @@ Forecast forecast(const Pipeline& pipeline, std::size_t keys_max) {
   // Other clients wait meanwhile, so the requests that are examined are bounded too.
   constexpr std::size_t examined_bytes_max = std::size_t{1} << 20;
   Forecaster forecaster{pipeline, keys_max};
-  const bool reaches_input =
-      forecaster.examine(pipeline.queued.substr(0, examined_bytes_max)) == pipeline.queued.size();
+  const std::size_t queued_bytes = forecaster.examine(pipeline.queued.substr(0, examined_bytes_max));
+  const bool reaches_input = queued_bytes == pipeline.queued.size();
   const std::size_t bytes =
       reaches_input ? forecaster.examine(pipeline.input.substr(0, examined_bytes_max)) : 0;
-  return {.needs = forecaster.take_needs(), .input_bytes = bytes};
+  return {.needs = forecaster.take_needs(), .input_bytes = bytes, .queued_bytes = queued_bytes};
 }
 
 }  // namespace geolru::server

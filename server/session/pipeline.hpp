@@ -34,6 +34,7 @@ struct Pipeline {
 struct Forecast {
   std::map<std::string, Need, std::less<>> needs;  ///< By stored key.
   std::size_t input_bytes = 0;                     ///< The part of `Pipeline::input` that was examined.
+  std::size_t queued_bytes = 0;                    ///< The same for `Pipeline::queued`.
 };
 
 /// Examines complete requests until about `keys_max` keys are needed. Leaves out keys that an earlier request
