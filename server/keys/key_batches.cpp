@@ -21,12 +21,8 @@ void KeyBatches::on_tick(Ms now) {
 
 bool KeyBatches::holds_back(ClientId client, std::string_view key) {
   const auto found = batches_.find(key);
-  if (found == batches_.end()) return false;
-  Batch& batch = found->second;
-  const bool is_open =
-      !batch.draft || (batch.draft->seen() && batch.draft->exists() && !batch.draft->is_large());
-  if (is_open && !batch.is_sent) return false;
-  batch.waiting.push_back(client);
+  if (found == batches_.end() || found->second.is_open()) return false;
+  found->second.waiting.push_back(client);
   return true;
 }
 
@@ -57,6 +53,12 @@ void KeyBatches::propose(const std::string& key, const Draft& draft, bool confir
 void KeyBatches::send_due() {
   for (const Batches::iterator entry : std::exchange(due_, {})) {
     Batch& batch = entry->second;
+    if (batch.is_open() && !batch.waiting.empty()) {
+      resume_(batch.waiting.front());
+      batch.waiting.pop_front();
+      due_.push_back(entry);
+      continue;
+    }
     if (const std::optional<Draft> draft = std::exchange(batch.draft, std::nullopt)) {
       try {
         send(entry, *draft);
@@ -82,16 +84,16 @@ void KeyBatches::send(Batches::iterator batch, const Draft& draft) {
 }
 
 void KeyBatches::on_answer(Batches::iterator batch, Swapped answer) {
-  const Batch ended = std::exchange(batch->second, {});
+  Batch ended = std::exchange(batch->second, {});
+  batch->second.waiting = std::move(ended.waiting);
   if (answer.turn != 0) batch->second.entry = answer.entry;
   batch->second.turn = std::exchange(answer.turn, 0);
-  if (batch->second.turn != 0 || ended.members.size() + ended.waiting.size() > 1) {
+  if (batch->second.turn != 0 || ended.members.size() + batch->second.waiting.size() > 1) {
     due_.push_back(batch);
   } else {
     batches_.erase(batch);
   }
   for (const SwappedCallback& done : ended.members) done(answer);
-  for (const ClientId client : ended.waiting) resume_(client);
 }
 
 }  // namespace geolru::server

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <string>
@@ -35,7 +36,7 @@ class KeyBatches {
   void propose(const std::string& key, const Draft& draft, bool confirms, SwappedCallback done);
 
   [[nodiscard]] bool has_due() const { return !due_.empty(); }
-  /// Proposes the batches that have formed since the last call.
+  /// Resumes one waiting client of each batch that is forming, or proposes the batch if no other can join it.
   void send_due();
   /// Resumes the clients behind each swap that has had no answer for a sixteenth of its timeout.
   void on_tick(Ms now);
@@ -43,7 +44,7 @@ class KeyBatches {
  private:
   struct Batch {
     std::vector<SwappedCallback> members;
-    std::vector<ClientId> waiting;
+    std::list<ClientId> waiting;
     std::optional<Draft> draft;
     std::size_t bytes = 0;  // Of `draft`.
     bool confirms = false, is_sent = false, is_stalled = false;
@@ -51,6 +52,10 @@ class KeyBatches {
     // After a conflict: the reservation, and the decider's entry.
     std::uint64_t turn = 0;
     std::optional<FetchedEntry> entry;
+
+    [[nodiscard]] bool is_open() const {
+      return !is_sent && (!draft || (draft->seen() && draft->exists() && !draft->is_large()));
+    }
   };
   using Batches = std::map<std::string, Batch, std::less<>>;
 

@@ -4,7 +4,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +21,8 @@ namespace geolru::server {
 /// Proposals share the lock, because the decider orders them. A multi-key command locks exclusively. New
 /// proposals queue behind a waiting multi-key command, so that the command cannot starve. To avoid deadlock,
 /// a blocked client must release its keys.
+///
+/// Waiting clients are resumed one at a time. Otherwise each release would have them all run again in vain.
 class KeyLocks {
  public:
   enum class Access : std::uint8_t {
@@ -27,7 +31,7 @@ class KeyLocks {
     exclusive,
   };
 
-  /// When a lock becomes free, `resume` is called for each client in its queue, in order of arrival.
+  /// `resume` must have a client served before the next call of `resume_due`.
   explicit KeyLocks(std::function<void(ClientId)> resume) : resume_{std::move(resume)} {}
 
   [[nodiscard]] bool has_owners() const { return !owned_.empty(); }
@@ -38,10 +42,30 @@ class KeyLocks {
     const auto found = keys_.find(key);
     if (found == keys_.end() || found->second.owner == client) return true;
     const Key& lock = found->second;
-    return lock.owner == 0 && (access == Access::plain || (access == Access::proposal && lock.queue.empty()));
+    return lock.fits(access) && (access != Access::proposal || lock.queue.empty() || lock.resumed == client);
   }
-  /// Queues a client until the key's lock is released.
-  void enqueue(ClientId client, std::string_view key) { keys_.find(key)->second.queue.push_back(client); }
+  /// Queues a client that `allows` has refused. One that was just resumed keeps its place.
+  void enqueue(ClientId client, std::string_view key, Access access) {
+    Key& lock = keys_.find(key)->second;
+    lock.queue.insert(lock.resumed == client ? lock.queue.begin() : lock.queue.end(), {client, access});
+  }
+
+  [[nodiscard]] bool has_due() const { return !due_.empty(); }
+  /// For each lock that was released, resumes the first client in its queue if that client can go on.
+  void resume_due() {
+    std::erase_if(due_, [this](const std::string& key) {
+      Key& lock = keys_.at(key);
+      lock.resumed = 0;
+      if (lock.queue.empty() || !lock.fits(lock.queue.front().second)) {
+        if (lock.fits(Access::exclusive)) keys_.erase(key);
+        return true;
+      }
+      lock.resumed = lock.queue.front().first;
+      lock.queue.pop_front();
+      resume_(lock.resumed);
+      return false;
+    });
+  }
 
   void share(const std::string& key) { ++keys_[key].proposals; }
   void unshare(const std::string& key) {
@@ -68,19 +92,28 @@ class KeyLocks {
   struct Key {
     ClientId owner = 0;
     unsigned proposals = 0;
-    std::vector<ClientId> queue;
+    std::list<std::pair<ClientId, Access>> queue;
+    ClientId resumed = 0;
+
+    [[nodiscard]] bool fits(Access access) const {
+      return owner == 0 && (access != Access::exclusive || proposals == 0);
+    }
   };
 
   void open_if_free(const std::string& key) {
     const auto found = keys_.find(key);
-    if (found->second.owner != 0 || found->second.proposals != 0) return;
-    for (const ClientId client : found->second.queue) resume_(client);
-    keys_.erase(found);
+    if (!found->second.fits(Access::exclusive) || due_.contains(key)) return;
+    if (found->second.queue.empty()) {
+      keys_.erase(found);
+    } else {
+      due_.insert(key);
+    }
   }
 
   std::function<void(ClientId)> resume_;
   std::map<std::string, Key, std::less<>> keys_;
   std::map<ClientId, std::vector<std::string>> owned_;
+  std::set<std::string> due_;  // The keys whose queues are being resumed.
 };
 
 }  // namespace geolru::server

@@ -226,10 +226,12 @@ void Server::end_doubts() {
 void Server::end_turn() {
   node_.cache.run_callbacks();
   // A connection that is served may wake others.
-  while (node_.mailbox.has_own_tasks() || !woken_.empty() || node_.batches.has_due()) {
+  while (node_.mailbox.has_own_tasks() || !woken_.empty() || node_.locks.has_due() ||
+         node_.batches.has_due()) {
     node_.mailbox.run_own_tasks();
     for (const ClientId id : std::exchange(woken_, {}))
       if (const auto found = connections_.find(id); found != connections_.end()) found->second.on_woken();
+    node_.locks.resume_due();
     if (!node_.mailbox.has_own_tasks()) node_.batches.send_due();
   }
 }

@@ -413,7 +413,7 @@ bool Session::holds_back(const DraftsByKey& drafts, bool is_proposal) {
 
 bool Session::holds_back(std::string_view key, KeyLocks::Access access) {
   if (node_.locks.allows(client.id, key, access)) return false;
-  node_.locks.enqueue(client.id, key);
+  node_.locks.enqueue(client.id, key, access);
   node_.locks.release(client.id);
   fetches_.on_waiting();
   is_held_ = true;

@@ -121,3 +121,16 @@ def test_a_client_that_leaves_holds_up_no_other(region):
             leaving.close()
     eventually(lambda: staying("GET", "left") == b"10")
     assert staying(*words) == 11
+
+
+@pytest.mark.parametrize("second", ["KEYS[2]", "'undeclared:all'", None])
+def test_waiters_that_cannot_share_a_swap_are_all_served(region, second):
+    key = f"unshared:{second}"
+    region[0].connect()("SET", key, 0)
+    if second:
+        script = f"redis.call('INCR', {second}) return redis.call('INCR', KEYS[1])"
+        commands = [["EVAL", script, 2, key, "second"], ["EVAL", LIMITER, 1, key], ["INCR", key]] * 20
+        assert sorted(queued(region, commands)) == list(range(1, 61))
+    else:
+        toggle = "return redis.call('DEL', KEYS[1]) == 1 and 0 or redis.call('INCR', KEYS[1])"
+        assert sum(queued(region, [["EVAL", toggle, 1, key]] * 60)) == 30
