@@ -102,6 +102,8 @@ class Engine {
   /// Waits until a write has reached the nodes that `wait` specifies. If the wait ends at once, returns
   /// whether all those nodes have the write. Otherwise returns nullopt, and one Confirmed output follows.
   [[nodiscard]] virtual std::optional<bool> wait(Now now, CallId id, const Wait& wait) = 0;
+  /// Returns true while the call waits for its write to reach other nodes, or for a follower's member.
+  [[nodiscard]] virtual bool is_waiting(CallId id) const = 0;
   /// Returns the other regions that have had a member within the last `max_ttl`, until the next input.
   [[nodiscard]] const std::vector<std::string>& other_regions(Now now);
   /// Asks each peer for a page of its keys. The caller then polls, at least twice a second, until it gets the

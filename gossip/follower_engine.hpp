@@ -60,6 +60,7 @@ class FollowerEngine final : public Engine, Component {
     delegate(now, {.id = id, .terms = {.timeout = timeout}}, wait);
     return std::nullopt;
   }
+  bool is_waiting(CallId id) const override { return following_.is_waiting(id); }
   bool is_drained() const override { return following_.is_drained(); }
   void leave(Now now, Ms timeout) override { following_.leave(now, timeout); }
   bool gone() const override { return following_.gone(); }

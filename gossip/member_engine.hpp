@@ -50,6 +50,7 @@ class MemberEngine final : public Engine, Component {
   std::optional<bool> wait(Now now, CallId id, const Wait& wait) override {
     return deciding_.wait(now, id, wait);
   }
+  bool is_waiting(CallId id) const override { return deciding_.waiters().contains(id); }
   ListingId begin_listing(Now now, std::span<const PeerPosition> peers, std::size_t count,
                           std::string_view prefix) override {
     return key_lister_.begin(now, peers, count, prefix);

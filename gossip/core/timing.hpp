@@ -93,6 +93,8 @@ inline constexpr Ms key_list_retry{500}, key_list_max{2'000};
 inline constexpr Ms chunk_wait{30'000};  ///< Timeout of a chunk request; another peer is asked next.
 /// A leaving node waits this long in case a peer requests another chunk of a large value.
 inline constexpr Ms chunk_request_wait{500};
+/// A copy has stalled after at least this long without a chunk. A whole window of chunks may be in flight.
+inline constexpr Ms copy_stall{1'000};
 inline constexpr Ms lost_transfer_max{600'000};  ///< A transfer is dropped after this long without a chunk.
 
 // Audits.

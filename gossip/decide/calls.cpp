@@ -132,6 +132,7 @@ void Calls::pause(Now now, Call& call) {
 // -- Answers -----------------------------------------------------------------------------------------
 
 void Calls::on_answer(Now now, Link& link, const ReceivedDecideAnswer& received) {
+  if (received.outcome == Outcome::queued) waiters_.on_prolonged(now, link, received.id);
   const auto entry = calls_.find(received.id);
   if (entry == calls_.end() || !entry->second.is_remote() || entry->second.asked != link.id) return;
   Decision answer{.id = received.id, .outcome = received.outcome, .is_confirming = received.is_confirming};

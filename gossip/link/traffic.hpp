@@ -33,11 +33,15 @@ class LinkActivity {
   void on_value_requested(SteadyMs now) { value_requested_at_ = value_requested_at_.value_or(now); }
   /// Called when the peer is told of a large value or requests a chunk of one. It will likely request more.
   void on_chunks_expected(SteadyMs now) { serves_chunks_until_ = now + timing::chunk_request_wait; }
+  /// Called when the peer is sent a chunk of a large value other than its first.
+  void on_copy_advanced(SteadyMs now) { copied_at_ = now; }
 
   /// Returns true if the peer has sent nothing for `timeout` since a request for a value or a lease.
   [[nodiscard]] bool is_unresponsive(SteadyMs now, Ms timeout) const {
     return value_requested_at_ && now - *value_requested_at_ >= timeout;
   }
+  /// Returns true if the peer has both taken a chunk and been heard after `time`.
+  [[nodiscard]] bool has_copied_since(SteadyMs time) const { return std::min(copied_at_, heard_at_) > time; }
   [[nodiscard]] bool is_serving_chunks(SteadyMs now) const { return now < serves_chunks_until_; }
   [[nodiscard]] SteadyMs heard_at() const { return heard_at_; }
   [[nodiscard]] SteadyMs framed_at() const { return framed_at_; }
@@ -48,7 +52,7 @@ class LinkActivity {
 
  private:
   SteadyMs heard_at_, framed_at_, taken_at_;
-  SteadyMs needed_at_{}, serves_chunks_until_{};
+  SteadyMs needed_at_{}, serves_chunks_until_{}, copied_at_ = SteadyMs::min();
   std::optional<SteadyMs> value_requested_at_;  // Time of the first request since the peer's last bytes.
   std::uint64_t bytes_in_ = 0, bytes_out_ = 0;
 };

@@ -50,29 +50,47 @@ void Waiters::await_writer(Now now, CallId id, const Link& writer) {
 
 /// Runs the second step of confirming a write. It has a queue of its own, so that it delays no other write.
 std::optional<bool> Waiters::await_copy(Now now, Asker asker, Hlc write, bool is_everywhere) {
-  if (!lacks_copy(write, asker.link)) return await_followers(asker, is_everywhere);
+  // A write whose confirmation has skipped the neighbours may still be unsent, behind other values' chunks.
+  for (const auto& [origin, link] : links_.established()) {
+    if (!is_everywhere && is_copying(now, *link)) replication_.sender.look_ahead(now, *link);
+  }
+  if (!lacks_copy(now, write, asker.link)) return await_followers(asker, is_everywhere);
   const Question question{.goal = Goal::copied, .link = asker.link, .has_skipped = !is_everywhere};
-  if (add(question, write, {asker.id, now.steady + call_timeout(options_.fetch_timeout)}))
-    return std::nullopt;
+  if (add(question, write, {asker.id, prolong(now, asker)})) return std::nullopt;
   return await_followers(asker, false);
 }
 
-/// Returns true while a neighbour that would keep the write's large value is pulling it, and none has it.
-bool Waiters::lacks_copy(Hlc write, LinkId asker) const {
+/// Returns the next deadline of a wait for a copy, and tells a neighbour that asked for it to keep waiting.
+SteadyMs Waiters::prolong(Now now, Asker asker) {
+  if (Link* const link = links_.find(asker.link))
+    outbox_.send_or_defer(*link, DecideAnswer{.id = asker.id, .outcome = Outcome::queued});
+  return now.steady + call_timeout(options_.fetch_timeout);
+}
+
+/// Returns true if large values are moving to a neighbour. A link carries one value at a time, so the chunks of
+/// any value are progress for the values behind it.
+bool Waiters::is_copying(Now now, const Link& link) const {
+  return link.is_near() && !link.roles.is_joining() && link.streams.out() == Link::Out::live &&
+         link.activity.has_copied_since(now.steady - std::max(options_.fetch_timeout, timing::copy_stall));
+}
+
+/// Returns true while a neighbour that would keep the write's large value is pulling it, and none has it. With
+/// `needs_progress`, a neighbour whose copying has stalled does not count as pulling.
+bool Waiters::lacks_copy(Now now, Hlc write, LinkId asker, bool needs_progress) const {
   const auto& large = replication_.sender.large_writes();
   const auto written = large.find(write);
   if (written == large.end() || options_.copies < 2) return false;
   const auto& owners = cluster_.ownership.owners();
   bool is_pulled = false;
   for (const auto& [origin, link] : links_.established()) {
-    // A neighbour without the record was skipped, and is not awaited again.
-    if (!link->is_near() || (link->id != asker && link->progress.watermarks().find(store_.self()) < write))
-      continue;
+    if (!link->is_near()) continue;
     if (owners && cluster_.ownership.is_full() &&
         std::ranges::count(owners->ranked(written->second, options_.copies), origin) == 0)
       continue;
     if (received_by(*link) >= write) return false;
-    is_pulled = true;
+    // A neighbour without the record was skipped, and is awaited again only while it makes progress.
+    const bool has_record = link->id == asker || link->progress.watermarks().find(store_.self()) >= write;
+    is_pulled = is_pulled || (has_record && !needs_progress) || is_copying(now, *link);
   }
   return is_pulled;
 }
@@ -83,6 +101,13 @@ std::optional<bool> Waiters::await_followers(Asker asker, bool is_everywhere) {
   // The wait needs no deadline, because `barrier_`, which tracks the followers, gives up on a slow follower.
   return add(question, Hlc{barrier_.epoch()}, {asker.id, SteadyMs::max() - Ms{1}}) ? std::nullopt
                                                                                    : std::optional{false};
+}
+
+bool Waiters::contains(CallId id) const {
+  return std::ranges::any_of(queues_, [&](const auto& row) {
+    return (row.first.link == LinkId{} || row.first.goal == Goal::delegated) &&
+           std::ranges::any_of(row.second.waiters, [&](const auto& each) { return each.second.id == id; });
+  });
 }
 
 bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
@@ -105,7 +130,7 @@ std::optional<bool> Waiters::result_of(Now now, const Question& question, Hlc wr
   if (question.link != LinkId{} && links_.find(question.link) == nullptr) return false;
   if (question.goal == Goal::confirmed)
     return confirmations_.result_of(now, write, question.link, is_overdue);
-  if (question.goal == Goal::copied && !lacks_copy(write, question.link)) return !question.has_skipped;
+  if (question.goal == Goal::copied && !lacks_copy(now, write, question.link)) return !question.has_skipped;
   if (question.goal == Goal::copied && is_overdue && !question.has_skipped) ++stats_.confirmations_skipped;
   if (question.goal == Goal::noticed && write.raw <= barrier_.settled()) {
     if (!question.has_skipped && barrier_.skips_follower()) ++stats_.confirmations_skipped;
@@ -161,6 +186,9 @@ void Waiters::review(Now now, const Question& question, Queue& queue) {
   bool is_front = true;
   for (auto each = queue.waiters.begin(); each != queue.waiters.end() && (is_front || examines_all);) {
     auto& [write, waiter] = *each;
+    if (question.goal == Goal::copied && now.steady >= waiter.give_up_at &&
+        lacks_copy(now, write, question.link, /*needs_progress=*/true))
+      waiter.give_up_at = prolong(now, {question.link, waiter.id});
     const bool is_overdue = now.steady >= waiter.give_up_at;
     if (const auto result =
             is_front || is_overdue ? result_of(now, question, write, is_overdue) : std::nullopt) {

@@ -43,10 +43,14 @@ class Waiters : Component {
   /// begin().
   [[nodiscard]] std::optional<bool> await_followers(Asker asker, bool is_everywhere);
   [[nodiscard]] std::vector<Confirmed> take_ended() { return std::exchange(ended_, {}); }
+  /// Returns true if the local call `id` is waiting. Takes linear time.
+  [[nodiscard]] bool contains(CallId id) const;
 
   void on_message(Now now, Link& link, const Confirmation& message);
   void on_message(Now now, Link& link, const WatermarkRequest& request);
   void on_message(Now now, Link& link, const Acknowledgements& message);
+  /// Called when `writer` says that it is still working on the local call `id`.
+  void on_prolonged(Now now, const Link& writer, CallId id);
   /// Called for each heartbeat from the peer, after `link.progress` has recorded its acknowledgements.
   void on_heartbeat(const Link& link);
   /// Called before a leaving peer's link closes. If this node relays the peer's writes, it sends the peer's
@@ -114,7 +118,9 @@ class Waiters : Component {
   bool add(const Question& question, Hlc write, const Waiter& waiter);
   [[nodiscard]] std::optional<bool> result_of(Now now, const Question& question, Hlc write, bool is_overdue);
   [[nodiscard]] std::optional<bool> await_copy(Now now, Asker asker, Hlc write, bool is_everywhere);
-  [[nodiscard]] bool lacks_copy(Hlc write, LinkId asker) const;
+  [[nodiscard]] SteadyMs prolong(Now now, Asker asker);
+  [[nodiscard]] bool is_copying(Now now, const Link& link) const;
+  [[nodiscard]] bool lacks_copy(Now now, Hlc write, LinkId asker, bool needs_progress = false) const;
   void review(Now now, const Question& question, Queue& queue);
   [[nodiscard]] Hlc received_by(const Link& link) const;
   [[nodiscard]] bool may_lack_value(const Stamp& write) const;

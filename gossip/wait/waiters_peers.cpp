@@ -79,6 +79,14 @@ void Waiters::on_message(Now now, Link& link, const Confirmation& message) {
   end(queue->first, message.id, message.kind == Confirmation::Kind::applied);
 }
 
+void Waiters::on_prolonged(Now now, const Link& writer, CallId id) {
+  const auto queue = queues_.find({.goal = Goal::delegated, .link = writer.id});
+  if (queue == queues_.end()) return;
+  const auto waiter = queue->second.waiters.find(Hlc{static_cast<std::uint64_t>(id)});
+  if (waiter != queue->second.waiters.end())
+    waiter->second.give_up_at = now.steady + 2 * call_timeout(options_.fetch_timeout) + timing::copy_stall;
+}
+
 void Waiters::on_message(Now now, Link& link, const WatermarkRequest& request) {
   const auto& [write, origin] = request.write;
   if (origin == store_.self()) return send_watermark(link);

@@ -69,6 +69,8 @@ inline constexpr std::uint32_t protocol_version_of_large_calls = 8;
 inline constexpr std::uint32_t protocol_version_of_followers = 8;
 /// The first protocol version with Repetition and FollowerUpdate::wall.
 inline constexpr std::uint32_t protocol_version_of_repetitions = 9;
+/// From this version on, a member answers the confirmation of each large set of a follower separately.
+inline constexpr std::uint32_t protocol_version_of_large_confirmations = 11;
 /// The first protocol version with Heartbeat::awaits_value.
 inline constexpr std::uint32_t protocol_version_of_awaited_values = 9;
 /// The first protocol version in which the timeout of a follower's read is FetchRequest::patience.

@@ -15,6 +15,16 @@ using crdt::Outcome;
 /// allocation has lost the result.
 constexpr crdt::Ms result_lost_after{60'000};
 
+/// Returns when to poll a pending call again. Postpones `deadline` while the engine still waits, as it does for
+/// a slow copy. The engine is asked well before the deadline, so that a result on its way is not taken for lost.
+gossip::SteadyMs next_poll(Core& core, gossip::CallId id, gossip::SteadyMs& deadline) {
+  const gossip::SteadyMs ask_at = deadline - result_lost_after / 2;
+  if (core.port.steady() < ask_at) return ask_at;
+  bool is_waiting = false;
+  core.port.with_engine([&](gossip::Engine& engine, gossip::Now) { is_waiting = engine.is_waiting(id); });
+  return is_waiting ? std::exchange(deadline, deadline + result_lost_after / 2) : deadline;
+}
+
 }  // namespace
 
 // -- Asking ------------------------------------------------------------------------------------------
@@ -37,7 +47,7 @@ Poll Asking::poll(Waker& waker) {
     }
     deadline_ = deadline_after(core_.port, request_.terms.timeout + result_lost_after);
   }
-  if (wait_->is_pending() && core_.port.steady() < deadline_) return deadline_;
+  if (wait_->is_pending() && core_.port.steady() < deadline_) return next_poll(core_, request_.id, deadline_);
   if (std::optional<gossip::Decision> decision = wait_->take_answer()) {
     decision_ = *std::move(decision);
   } else if (request_.terms.alone_if_unreachable) {
@@ -200,9 +210,9 @@ Poll Awaiting::poll(Waker& waker) {
       is_everywhere_ = !core_.is_stranded(wanted_.write);
       return finished;
     }
-    const gossip::CallId id = core_.next_id();
-    wait_.emplace(core_.confirmations, id, waker);
-    if (const std::optional<bool> result = core_.is_local() ? std::nullopt : core_.port.wait(id, wanted_)) {
+    id_ = core_.next_id();
+    wait_.emplace(core_.confirmations, id_, waker);
+    if (const std::optional<bool> result = core_.is_local() ? std::nullopt : core_.port.wait(id_, wanted_)) {
       is_everywhere_ = *result;
       return finished;
     }
@@ -210,7 +220,7 @@ Poll Awaiting::poll(Waker& waker) {
         core_.port,
         wanted_.timeout + (core_.is_local() ? crdt::Ms{} : 2 * core_.defaults.timeout + result_lost_after));
   }
-  if (wait_->is_pending() && core_.port.steady() < deadline_) return deadline_;
+  if (wait_->is_pending() && core_.port.steady() < deadline_) return next_poll(core_, id_, deadline_);
   is_everywhere_ = wait_->take_answer().value_or(gossip::Confirmed{}).is_everywhere;
   return finished;
 }

@@ -118,6 +118,7 @@ class Awaiting {
  private:
   Core& core_;
   const gossip::Wait wanted_;
+  gossip::CallId id_{};
   bool is_everywhere_ = false;
   std::optional<Waits<gossip::CallId, gossip::Confirmed>::Wait> wait_;
   gossip::SteadyMs deadline_{};

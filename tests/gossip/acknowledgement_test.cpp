@@ -13,6 +13,47 @@ bool is_acknowledgements(const Received& message) {
   return std::holds_alternative<Acknowledgements>(message);
 }
 
+/// Three members with two copies, and a follower of `writer`, on links that need seconds for a burst of values.
+struct SlowCopies {
+  static Setup of_member() {
+    Setup setup = roomy();
+    setup.engine.copies = 2;
+    setup.engine.serves_followers = true;
+    setup.store.capacity_bytes = 128 << 20;
+    setup.store.reserve_bytes = 1 << 20;
+    setup.store.key_rules.add("session", crdt::KeyRule::session);
+    return setup;
+  }
+  Setup of_follower() {
+    Setup setup = joining({&writer}, roomy());
+    setup.engine.follows = true;
+    setup.engine.preferred_member = writer.address();
+    return setup;
+  }
+  SlowCopies() {
+    wires.latency = 20ms;
+    wires.run(15s);
+    REQUIRE(writer.engine->followers() == 1);
+  }
+
+  /// Writes the large values `prefix`0 to `prefix`49, and returns the last write.
+  Stamp burst(const std::string& prefix) {
+    Stamp last;
+    for (int i = 0; i < 50; ++i) last = wires.set(writer, prefix + std::to_string(i), large);
+    return last;
+  }
+  [[nodiscard]] bool is_copied(std::string_view key) const {
+    return wires.get(second, key) == large || wires.get(third, key) == large;
+  }
+
+  const std::string large = std::string(300'000, 'x');
+  Wires wires;
+  Wires::Node& writer = wires.add(of_member());
+  Wires::Node& second = wires.add(joining({&writer}, of_member()));
+  Wires::Node& third = wires.add(joining({&writer}, of_member()));
+  Wires::Node& follower = wires.add(of_follower(), Wires::Listens::no);
+};
+
 }  // namespace
 
 TEST_CASE(
@@ -130,6 +171,59 @@ TEST_CASE("acknowledgements: with two copies, only a large write's own confirmat
   wires.run(2 * wires.latency);
   REQUIRE(writer.confirmed.size() == 2);
   CHECK(writer.confirmed.back().is_everywhere == (stalls != 2));
+}
+
+TEST_CASE_METHOD(SlowCopies, "copies: a confirmation on any node lasts as long as chunks move", "[stream]") {
+  Wires::Node& asker = *std::array{&writer, &second, &follower}[GENERATE(0U, 1U, 2U)];
+  const bool freezes = GENERATE(false, true);
+  CAPTURE(asker.index, freezes);
+  REQUIRE(!wires.wait(asker, {burst("page")}));
+  const CallId id{asker.claims};
+  wires.run(1'600ms);
+  REQUIRE(!wires.wait(asker, {wires.set(writer, "small", "value")}));
+  wires.run(200ms);
+  REQUIRE_FALSE(is_copied("page49"));
+  REQUIRE(asker.confirmed.size() == 1);
+  CHECK(asker.confirmed.front().id != id);
+  CHECK(asker.engine->is_waiting(id));
+
+  for (const Wires::Node* neighbour : {&second, &third}) wires.stall(writer, *neighbour, freezes);
+  REQUIRE(wires.run_until([&] { return asker.confirmed.size() == 2; }, freezes ? 1'600ms : 20s));
+  CHECK(asker.confirmed.back().is_everywhere == !freezes);
+  CHECK(is_copied("page49") == !freezes);
+  CHECK_FALSE(asker.engine->is_waiting(id));
+}
+
+TEST_CASE_METHOD(SlowCopies, "copies: a follower's small set neither awaits nor confirms its large ones",
+                 "[stream]") {
+  const auto set = [&](std::uint64_t id, std::string_view value) {
+    const std::string key = std::to_string(id);
+    const CallRequest request{CallId{id}, {.key = key, .value = value, .ttl = hour}, {.confirms = true}};
+    wires.act(follower, [&](Engine& engine, Now at) { engine.delegate(at, request, errand::Set{}); });
+  };
+  // These are more writes than a member confirms at a time.
+  for (std::uint64_t id = 1; id <= 70; ++id) set(id, large);
+  set(71, "small");
+  REQUIRE(wires.run_until([&] { return !follower.decisions.empty(); }));
+  REQUIRE(follower.decisions.front().id == CallId{71});
+  for (std::size_t i = 1; i <= 70; ++i) {
+    REQUIRE(wires.run_until([&] { return follower.decisions.size() > i; }));
+    REQUIRE(is_copied(std::to_string(static_cast<std::uint64_t>(follower.decisions[i].id))));
+  }
+}
+
+TEST_CASE_METHOD(SlowCopies, "copies: a large session awaits a skipped neighbour that takes its chunks",
+                 "[stream]") {
+  wires.latency = 200ms;
+  wires.run(3s);
+  REQUIRE(!wires.wait(writer, {burst("session")}));
+  wires.run(260ms);
+  REQUIRE_FALSE(is_copied("session49"));
+  REQUIRE(writer.confirmed.empty());
+  REQUIRE(!wires.wait(writer, {wires.set(writer, "session50", large)}));
+  CHECK(wires.wait(writer, {wires.set(writer, "small", "value")}) == false);
+  REQUIRE(wires.run_until([&] { return writer.confirmed.size() == 2; }));
+  CHECK((is_copied("session49") && is_copied("session50")));
 }
 
 TEST_CASE("acknowledgements: a large value that was superseded or declined is not awaited", "[stream]") {

@@ -38,6 +38,7 @@ class Following : Component {
   void leave(Now now, Ms timeout);
   [[nodiscard]] bool gone() const { return state_ == State::gone; }
   [[nodiscard]] bool is_drained() const;
+  [[nodiscard]] bool is_waiting(CallId id) const { return by_id_.contains(id); }
   [[nodiscard]] bool is_ready() const { return state_ == State::attached || state_ == State::parting; }
   [[nodiscard]] Health health(Now now) const;
   [[nodiscard]] Origin member() const { return has_member() ? member_->hello->origin : Origin::none; }
@@ -102,7 +103,7 @@ class Following : Component {
   void interrupt_calls(Now now, bool is_goodbye);
   void review_calls(Now now);
   void on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer);
-  void finish_first_confirming();
+  void finish_confirming(std::size_t index);
   void give_up(Now now, Table::iterator entry);
   void finish(Table::iterator entry, Decision decision, const crdt::Meta& meta = {});
 

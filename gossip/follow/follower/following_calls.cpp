@@ -91,7 +91,7 @@ void Following::send(Now now, Call& call) {
 
 /// Called when the link has ended. If the member said goodbye, it has executed none of the unanswered calls.
 void Following::interrupt_calls(Now now, bool is_goodbye) {
-  while (!confirming_.empty()) finish_first_confirming();
+  while (!confirming_.empty()) finish_confirming(0);
   for (auto& [number, call] : calls_) {
     if (call.phase == Call::Phase::sent) {
       const bool may_have_written = !is_goodbye && may_write(call.errand);
@@ -167,9 +167,17 @@ void Following::give_up(Now now, Table::iterator entry) {
 void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer) {
   Call& call = entry->second;
   if (call.phase == Call::Phase::confirming) {
-    // The confirmation of this write also confirms all earlier writes.
-    while (confirming_.front() != entry) finish_first_confirming();
-    return finish_first_confirming();
+    // The confirmation of this write also confirms all earlier writes, except those that await a copy.
+    std::size_t index = 0;
+    while (confirming_[index] != entry) {
+      if (member_->hello->version >= protocol_version_of_large_confirmations &&
+          confirming_[index]->second.operation.view().value.size() > limits::whole_value_bytes_max) {
+        ++index;
+      } else {
+        finish_confirming(index);
+      }
+    }
+    return finish_confirming(index);
   }
   if (may_write(call.errand) && answer.outcome == Outcome::written) list_answered(now, call, answer);
   if (answer.is_confirming) {
@@ -192,9 +200,9 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
   finish(entry, std::move(decision), record.meta);
 }
 
-void Following::finish_first_confirming() {
-  const auto entry = confirming_.front();
-  confirming_.pop_front();
+void Following::finish_confirming(std::size_t index) {
+  const auto entry = confirming_[index];
+  confirming_.erase(confirming_.begin() + static_cast<std::ptrdiff_t>(index));
   finish(entry, {.outcome = Outcome::written, .stamp = entry->second.write});
 }
 

@@ -37,7 +37,7 @@ class FollowerLinks : Component {
     /// `calls` counts the follower's unanswered calls, and `writes` the atomic calls and confirmations among
     /// them. The follower must not repeat these two kinds, so the member answers them before it says goodbye.
     std::size_t calls = 0, writes = 0;
-    /// The number of unanswered calls that are plain writes waiting for their confirmation.
+    /// The number of unanswered calls that are small plain writes waiting for their confirmation.
     std::size_t confirmations = 0;
     /// The follower's latest write that arrived while `confirmations` was at its limit. The member starts to
     /// confirm this write when a running confirmation ends, and thereby confirms all earlier writes too.

@@ -140,7 +140,9 @@ void Serving::write(Now now, Follower& follower, const FollowerCall& call) {
   }
   update.write = update.notices.back().stamp;
   follower.written = update.write.hlc;
-  update.is_confirming = call.terms.confirms && await_confirmation(now, follower, call.id, update.write);
+  update.is_confirming =
+      call.terms.confirms && await_confirmation(now, follower, call.id, update.write,
+                                                operation.value.size() > limits::whole_value_bytes_max);
   followers_.send(now, follower, std::move(update));
 }
 
@@ -175,14 +177,15 @@ void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetitio
 }
 
 /// Begins or defers the confirmation of a follower's write. Returns true if the follower must wait for it.
-bool Serving::await_confirmation(Now now, Follower& follower, CallId id, Stamp stamp) {
-  if (follower.confirmations >= confirmations_per_follower_max) {
+/// A large write needs a confirmation of its own, and takes no slot from small writes while it awaits its copy.
+bool Serving::await_confirmation(Now now, Follower& follower, CallId id, Stamp stamp, bool is_large) {
+  if (!is_large && follower.confirmations >= confirmations_per_follower_max) {
     follower.deferred = {id, stamp};
     return true;
   }
   const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(id));
   if (running_.contains(number) || deciding_.wait(now, CallId{number}, {stamp}).has_value()) return false;
-  begin(follower, number, {.asker = {follower.link, id}, .is_write = true, .is_confirmation = true});
+  begin(follower, number, {.asker = {follower.link, id}, .is_write = true, .is_confirmation = !is_large});
   return true;
 }
 

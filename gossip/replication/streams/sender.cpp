@@ -175,12 +175,7 @@ void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const
   stats_.records_out += records.size();
   streams_[link].records += records.size();
   stats_.values_out += values_in(records);
-  for (const crdt::Outgoing& record : records) {
-    if (!record.block || !crdt::is_large(*record.block)) continue;
-    link.activity.on_chunks_expected(now.steady);
-    if (record.meta.stamp.origin == store_.self()) large_.emplace(record.meta.stamp.hlc, record.meta.hash);
-    if (large_.size() > limits::transfers_waiting_max) large_.erase(large_.begin());
-  }
+  if (note_large(records)) link.activity.on_chunks_expected(now.steady);
   // Loaded values can be loaded again, and no confirmation waits for them alone.
   outbox_.send(link, frame, std::ranges::all_of(records, &crdt::Outgoing::is_loaded_here));
   CatchUpWindow& window = streams_[link].window;
@@ -192,6 +187,30 @@ void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const
   }
   if (link.roles.role() == Role::ingress && link.speaks_receipts())
     link.receipts.on_records_sent(now.steady, link.activity.bytes_out());
+}
+
+/// Adds this node's large writes among `records` to `large_`. Returns true if any record has a large value.
+bool Sender::note_large(std::span<const crdt::Outgoing> records) {
+  bool has_large = false;
+  for (const crdt::Outgoing& record : records) {
+    if (!record.block || !crdt::is_large(*record.block)) continue;
+    has_large = true;
+    if (record.meta.stamp.origin == store_.self()) large_.emplace(record.meta.stamp.hlc, record.meta.hash);
+    if (large_.size() > limits::transfers_waiting_max) large_.erase(large_.begin());
+  }
+  return has_large;
+}
+
+void Sender::look_ahead(Now now, Link& link) {
+  Batch batch{.to = streams_[link].cursor};
+  std::vector<std::uint64_t>& seen = streams_[link].looked_ahead;
+  std::ranges::transform(seen, batch.to.next, batch.to.next.begin(), std::ranges::max);
+  store_.read_heads(seen);
+  batch.to.end = seen;
+  do {
+    batch = drain_batch(now, link, batch.to, {});
+    note_large(batch.records);
+  } while (batch.drained == crdt::Drained::more);
 }
 
 /// Sets the end of the next pass over the change rings. Returns false if that pass would send nothing.

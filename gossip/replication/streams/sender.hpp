@@ -68,10 +68,12 @@ class Sender : Component {
   [[nodiscard]] const HeldBack& held_back(const Link& link) const { return streams_[link].held; }
   /// Sets a timer for the time at which the peer's clock will accept the first held-back record.
   void await_held(Now now, const Link& link);
-  /// Returns the stamp of this node's latest write with a large value that it has sent to any peer, or zero.
+  /// Returns the stamp of this node's latest write with a large value that a stream has read, or zero.
   [[nodiscard]] Hlc last_large() const { return large_.empty() ? Hlc{} : large_.rbegin()->first; }
   /// Returns the keys of the latest such writes, by their stamps.
   [[nodiscard]] const std::map<Hlc, crdt::KeyHash>& large_writes() const { return large_; }
+  /// Adds to large_writes() the writes that the link's live stream has yet to read.
+  void look_ahead(Now now, Link& link);
   void forget(Link& link) {
     abandon_scan(link);
     proxy_.rewind(link);
@@ -134,6 +136,7 @@ class Sender : Component {
   [[nodiscard]] Frame encode_records(const Link& link, std::vector<crdt::Outgoing>& records, Records header);
   void send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header);
   void send_released(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header);
+  bool note_large(std::span<const crdt::Outgoing> records);
   void send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records,
                   CatchUpWindow::For use = CatchUpWindow::For::stream, bool wants_receipt = false);
   [[nodiscard]] std::optional<Hlc> admitted_by(Now now, const Link& link) const;

@@ -21,6 +21,7 @@ void Sender::hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records
   if (link.takes_chunks_first() && (has_lanes(link) || !is_copy)) {
     OutgoingSessions& sessions = streams_[link].sessions;
     const bool was_idle = sessions.empty();
+    note_large(records);
     sessions.take_from(records, store_.options().key_rules);
     if (was_idle && !sessions.empty()) timers_.now(Timer::pump);
     if (!sessions.empty()) link.activity.on_chunks_expected(now.steady);
@@ -82,6 +83,7 @@ void Sender::pump_sessions(Now now, Link& link) {
     const std::size_t bytes = link.is_paced() ? streams_[link].window.frame_bytes() : limits::chunk_bytes_max;
     if (const std::optional<Chunk> chunk = sessions.next_chunk(now, replica_, bytes)) {
       send_frame(now, link, outbox_.encode_for(link, *chunk), {}, early);
+      if (chunk->offset != 0) link.activity.on_copy_advanced(now.steady);
       continue;
     }
     const crdt::Meta& meta = sessions.record().meta;

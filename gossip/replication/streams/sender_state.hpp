@@ -34,6 +34,7 @@ struct OutboundStream {
   std::optional<Stamps> pass_watermarks;  ///< Watermarks to send when the pass over the rings ends.
   HeldBack held;                          ///< Records that the peer's clock would not accept yet.
   OutgoingSessions sessions;
+  std::vector<std::uint64_t> looked_ahead;  ///< The heads of the rings at the last Sender::look_ahead().
   std::optional<Pending> pending;
   std::optional<SteadyMs> resume_at;  ///< When a stream that the peer has refused is tried again.
   unsigned refusals = 0;              ///< Number of refusals since the peer last acknowledged anything.
