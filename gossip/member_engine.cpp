@@ -316,6 +316,12 @@ void MemberEngine::on_gossip_round(Now now) {
         "a linked node lacks other_max_ttl, although entries with a longer TTL exist. It expires them "
         "early, and may grant such a lock again; set other_max_ttl on every node");
   }
+  if (store_.has_dropped_save() && !std::exchange(has_logged_dropped_save_, true)) {
+    outbox_.log(now, Severity::warning, Topic::save_dropped, std::string_view{},
+                "dropped a save under session_keys, because the session had just been erased (see "
+                "session_sets_dropped; logged once). If logins fail after a logout, let the application "
+                "issue a new session id, in PHP with session.use_strict_mode = 1");
+  }
   sessions_.connector().forget_addresses(now);
   replication_.replica.on_gossip_round(now, cluster_.peers);
   if (!cluster_.lifecycle.is_leaving()) cluster_.roster.renew_self_if_due(now);

@@ -118,6 +118,7 @@ class MemberEngine final : public Engine, Component {
   FollowerLinks followers_{*state_, cluster_, replication_, sessions_};
   Serving serving_;
   SteadyMs leave_by_{};
+  bool has_logged_dropped_save_ = false;
 };
 
 }  // namespace geolru::gossip

@@ -60,6 +60,7 @@ enum class Topic : std::uint8_t {
   values_dropped,  // A resync dropped values.
   reserve_low,
   key_rules,
+  save_dropped,
   rows_swept,
   cleared,
   audit,

@@ -37,6 +37,17 @@ def test_commands_keep_their_answers(world):
     assert sum(server.metric("session_sets_dropped_total") for server in servers) == 4
 
 
+@pytest.mark.parametrize("is_local", [True, False])
+def test_the_first_dropped_save_is_logged_with_its_remedy_and_without_its_id(world, is_local):
+    flags = "--session-keys", "s:", "--gossip-interval", "100ms"
+    server = world.start(*flags) if is_local else world.start_region(2, *flags)[0]
+    for key in "s:private1", "s:private2":
+        assert life_after_del(server.connect(), 0, key) == -2
+        eventually(lambda: "session.use_strict_mode = 1" in server.log(), "the warning")
+    time.sleep(0.5)
+    assert server.log().count("dropped a save") == 1 and "s:private" not in server.log()
+
+
 def test_a_lock_under_a_session_prefix_has_one_holder_right_after_its_release(world):
     clients = [server.connect() for server in world.start_region(3, "--session-keys", "s:")]
     script = "redis.call('SET', KEYS[1], 1) return redis.call('SETNX', KEYS[2], 'mine')"
