@@ -104,7 +104,8 @@ class MediaWiki:
         expect("the article in the region of the edit", self.version(self.eu, article), "new")
 
     def checks(self):
-        return [self.an_edit_shows_in_both_regions, self.a_login_and_its_logout_hold_in_both_regions]
+        return [self.an_edit_shows_in_both_regions, self.a_login_and_its_logout_hold_in_both_regions,
+                self.other_keys_do_not_evict_an_idle_session]
 
     def checks_with_cut(self):
         return [self.an_edit_during_a_cut_shows_in_both_regions_after_it]
@@ -122,6 +123,11 @@ class MediaWiki:
             self.edit_template(article)
             expect("the article beyond the cut", self.version(self.us, article), "old")
         return self.article_settles(article, "new", SWEEP_SECONDS)
+
+    def other_keys_do_not_evict_an_idle_session(self):
+        cookies = dict(self.log_in().cookies)
+        self.regions.flood()
+        expect("the login", [self.is_logged_in(cookies, site) for site in self.sites], [True, True])
 
     def a_login_and_its_logout_hold_in_both_regions(self):
         browser = self.log_in()

@@ -16,4 +16,4 @@ class Recipe:
         return self._application.replace("127.0.0.1:6379", f"127.0.0.1:{server.port}")
 
     def for_server(self, has_lists):
-        return self._server if has_lists else re.sub(r"(?m)^(database|session)_keys\b.*\n", "", self._server)
+        return self._server if has_lists else re.sub(r"(?m)^\w+_keys\b.*\n", "", self._server)

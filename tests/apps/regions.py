@@ -16,6 +16,7 @@ CUT_TAILS = (0, LONG_CUT_SECONDS)
 SWEEP_SECONDS = 30
 # This exceeds the recipes' period, so a value with a shortened life expires meanwhile.
 HOLD_SECONDS = 6
+CAPACITY_MIB = 16
 
 
 class Regions:
@@ -32,6 +33,7 @@ class Regions:
             self._network.add_host(host)
             self.servers.append(world.start("--config", folder / "geolru-server.toml", "--region", name,
                                             "--listen", address, "--seeds", ",".join(addresses),
+                                            "--capacity-bytes", f"{CAPACITY_MIB}MiB",
                                             environment=routing_variables(build, host)))
         self.wait_until_caught_up()
 
@@ -53,6 +55,15 @@ class Regions:
             time.sleep(LONG_CUT_SECONDS)
             yield
             time.sleep(tail)
+        self.wait_until_caught_up()
+
+    def flood(self):
+        """Stores and reads three times as many bytes of other keys as a server holds."""
+        clients, page = [server.connect() for server in self.servers], "p" * (1 << 16)
+        for megabyte in range(3 * CAPACITY_MIB):
+            for name, client in zip(NAMES, clients):
+                keys = [f"flood:{name}:{megabyte}:{number}" for number in range(16)]
+                client.pipeline([["SET", key, page] for key in keys] + [["GET", key] for key in keys] * 3)
         self.wait_until_caught_up()
 
     def replace_server(self, region):
