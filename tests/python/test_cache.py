@@ -55,7 +55,7 @@ def test_msgpack_keeps_nested_values(cache):
 
 
 @pytest.mark.parametrize("codec, value, way_out", [
-    ("msgpack", Point(1), 'codec="pickle"'), ("msgpack", 2**64, 'codec="pickle"'),
+    ("msgpack", Point(1), 'type=.*codec="pickle"'), ("msgpack", 2**64, 'codec="pickle"'),
     ("msgpack", {1}, 'codec="pickle"'), ("json", b"bytes", 'codec="pickle"'),
     ("raw", "text", "str.encode"), ("pickle", lambda: 1, "codec object")])
 def test_a_value_that_cannot_be_encoded_names_the_way_out_and_changes_nothing(codec, value, way_out):
@@ -204,6 +204,11 @@ def test_the_node_opens_at_the_first_call_and_closes_with_the_object():
         closed.close()
         closed["key"] = 1
         assert closed["key"] == 1 and not is_listening()
+
+
+def test_a_bare_capacity_is_refused_with_the_name_of_its_option():
+    with pytest.raises(TypeError, match="capacity_entries="):
+        geolru.Cache(100)
 
 
 def test_a_python_node_and_a_cpp_node_read_each_others_values(tmp_path):

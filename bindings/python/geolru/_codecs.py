@@ -21,8 +21,9 @@ class Codec(Protocol):
 _STAMP = b"geolru-type:"
 """In msgpack, the fingerprint of a type follows this text, in an entry that a later one replaces."""
 
-_USE_PICKLE = ('convert it to dicts, lists, strings and numbers, or use codec="pickle" if you trust every '
-               "node, or pass a codec object with encode and decode")
+_WAYS_OUT = ("pass its class as type= to set, get or get_or_load, or convert it to dicts, lists, strings and "
+             'numbers. Otherwise pass a codec object with encode and decode, or use codec="pickle" if you '
+             "trust every node")
 
 
 def _refusal(codec: str, value: Any, error: Exception, way_out: str) -> TypeError:
@@ -52,7 +53,7 @@ class Msgpack:
         try:
             data: bytes = packer.pack(value)
         except (TypeError, ValueError, OverflowError, RecursionError) as error:
-            raise _refusal("msgpack", value, error, _USE_PICKLE) from error
+            raise _refusal("msgpack", value, error, _WAYS_OUT) from error
         if len(data) <= 1 << 20:
             self._idle.packer = packer
         return data
@@ -90,7 +91,7 @@ class Json:
         try:
             return self._dump(value).encode()
         except (TypeError, ValueError, RecursionError) as error:
-            raise _refusal("json", value, error, _USE_PICKLE) from error
+            raise _refusal("json", value, error, _WAYS_OUT) from error
 
     def decode(self, data: bytes, /) -> Any:
         if data[:1] == _envelope.START:
