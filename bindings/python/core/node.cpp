@@ -139,6 +139,8 @@ void node_close(Node& node, Arguments) {
   without_gil([&] { node.cache().close(); });
 }
 
+void node_retire(Node& node, Arguments) { node.retire(); }
+
 }  // namespace
 
 Ref Node::confirmed(WriteToken token) {
@@ -167,6 +169,7 @@ void define_node(PyObject* module) {
       entry<node_drain>("drain"),
       entry<node_forgo_snapshot>("forgo_snapshot"),
       entry<node_close>("close"),
+      entry<node_retire>("retire"),
   };
   for (const Methods& group : {callback_methods(), atomic_methods(), report_methods()})
     methods.insert(methods.end(), group.begin(), group.end());

@@ -46,9 +46,14 @@ class Node {
     return confirmed(follows_ ? without_gil(body) : run_write(bytes, body));
   }
 
+  /// Called when a reopened cache has replaced this node, which then only finishes the calls under way.
+  void retire() { is_retired_ = true; }
+  [[nodiscard]] bool is_retired() const { return is_retired_; }
+
  private:
   const bool follows_;
   const bool confirms_writes_;
+  bool is_retired_ = false;
   std::unique_ptr<Cache> cache_;
 };
 

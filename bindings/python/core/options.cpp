@@ -105,6 +105,7 @@ Ref options_summary(Options& options, Arguments) {
       .add("refresh_after", options.refresh_after)
       .add("stale_if_error", options.stale_if_error)
       .add("empty_ttl", options.empty_ttl)
+      .add("source_lag", options.source_lag)
       .add("verifies", options.verify_share > 0)
       .add("snapshot_dir", to_bytes(options.snapshot_dir))
       .take();
@@ -131,17 +132,18 @@ Ref options_mismatch(Options& own, Arguments arguments) {
   return Ref::none();
 }
 
-/// Arguments: the mailbox for the log, or None for standard error; the log function; whether to stay local;
-/// and this node's directory for snapshots, which may be empty.
+/// Arguments: the mailbox for the log, or None for standard error; the log function; whether the cache is
+/// closed; and this node's directory for snapshots, which may be empty.
 Ref options_open(Options& given, Arguments arguments) {
   Options options = given;
   options.snapshot_dir = bytes_of(arguments[3]);
   options.log = log_to_stderr;
   if (arguments[0] != Py_None)
     options.log = log_into(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});
-  if (flag_of(arguments[2])) {
+  if (flag_of(arguments[2]) && !(options.listen.empty() && options.seeds.empty())) {
+    // The caller closes this lone member at once. It then acts like any cache that has left its cluster.
     options.follow = false;
-    options.listen.clear();
+    options.listen = "127.0.0.1:0";
     options.advertise.clear();
     options.seeds.clear();
   }

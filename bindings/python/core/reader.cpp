@@ -1,8 +1,8 @@
 // bindings/python/core/reader.cpp – `_core.Reader`, the base class of `geolru.Cache`. It has the calls that
 // must not cost a Python frame: `get`, `cache[key]`, the hits of loads, and the check that the node belongs
-// to this process. The subclass provides `_open()`, which returns this process's replica, an object with the
-// attribute `node`. If it has a loader, it also provides `_load(key)`, which returns a value or
-// `_core.MISSING`. `get` with a type is its `_get_typed(key, default, type)`.
+// to this process. The subclass provides `_first_call(is_read)`, which returns this process's `Replica`. If it
+// has a loader, it also provides `_load(key)`, which returns a value or `_core.MISSING`. `get` with a type is
+// its `_get_typed(key, default, type)`.
 #include "bindings/python/core/node.hpp"
 
 #include <algorithm>
@@ -23,23 +23,43 @@ struct Reader {
   PyObject* decode;   // Null if values are plain bytes.
   bool is_msgpack;
   bool has_loader;
+  bool may_join;  // False once the replica's `join_first` has said that no later read waits.
 };
 
 Reader& reader_of(PyObject* self) { return *reinterpret_cast<Reader*>(self); }
 
 void replace(PyObject*& slot, PyObject* owned) { Py_XDECREF(std::exchange(slot, owned)); }
 
-/// Returns this process's node, which lives as long as `self`.
-Node& node_of(PyObject* self) {
+void attach(PyObject* self, bool is_read) {
   Reader& reader = reader_of(self);
-  if (Node* const node = reader.node != nullptr ? Box<Node>::own(reader.node) : nullptr) [[likely]]
-    return *node;
-  Ref replica{PyObject_CallMethod(self, "_open", nullptr)};
-  Ref opened{PyObject_GetAttrString(replica.get(), "node")};
-  Node& node = Box<Node>::unwrap(opened.get());
-  replace(reader.replica, replica.release());
-  replace(reader.node, opened.release());
-  return node;
+  Ref replica{PyObject_CallMethod(self, "_first_call", "O", is_read ? Py_True : Py_False)};
+  Ref node{PyObject_GetAttrString(replica.get(), "node")};
+  Box<Node>::unwrap(node.get());
+  reader.may_join = true;
+  // Destroying a node releases the GIL, so both members change before that.
+  PyObject* const previous = std::exchange(reader.replica, replica.release());
+  replace(reader.node, node.release());
+  Py_XDECREF(previous);
+}
+
+/// Returns the reader with this process's node. Another thread may replace that node, so a caller that releases
+/// the GIL or runs Python code needs its own reference.
+Reader& opened(PyObject* self, bool is_read) {
+  Reader& reader = reader_of(self);
+  const Node* const node = reader.node != nullptr ? Box<Node>::own(reader.node) : nullptr;
+  if (node == nullptr || node->is_retired()) [[unlikely]]
+    attach(self, is_read);
+  return reader;
+}
+
+/// Returns the `_core.Node` for a read of `key`, after the wait of a first read for the join.
+Ref node_for(PyObject* self, PyObject* key) {
+  Reader& reader = opened(self, true);
+  if (reader.may_join) [[unlikely]] {
+    const Ref join{PyObject_GetAttrString(reader.replica, "join_first")};
+    reader.may_join = flag_of(Ref{call_function(join.get(), tuple_of(Ref::share(key)).get())}.get());
+  }
+  return Ref::share(reader.node);
 }
 
 /// Decodes a MessagePack document that is one string or one byte string, which saves a copy and a call of the
@@ -88,7 +108,8 @@ Ref decoded(PyObject* decode, Node& node, Copy copy, bool was_hit = true) {
 Ref look_up(PyObject* self, PyObject* key) {
   const Reader& reader = reader_of(self);
   if (reader.has_loader) return Ref{PyObject_CallMethod(self, "_load", "(O)", key)};
-  Node& node = node_of(self);
+  const Ref held = node_for(self, key);
+  Node& node = Box<Node>::unwrap(held.get());
   std::optional<Copy> found;
   bool was_hit = true;
   ReleasedGil released{nullptr, &restore_gil};
@@ -141,8 +162,9 @@ PyObject* reader_subscript(PyObject* self, PyObject* key) {
 PyObject* reader_begin_load(PyObject* self, PyObject* const* items, Py_ssize_t count) {
   return guarded([&] {
     const Arguments arguments{items, count};
-    const Reader& reader = reader_of(self);
-    Node& node = node_of(self);
+    const Reader& reader = opened(self, true);
+    const Ref held = Ref::share(reader.node);
+    Node& node = Box<Node>::unwrap(held.get());
     const std::string_view key = key_of(arguments[0]);
     if (arguments[3] != Py_None && node.cache().predates_erase(key, key_of(arguments[3]))) {
       if (node.follows())
@@ -159,12 +181,13 @@ PyObject* reader_begin_load(PyObject* self, PyObject* const* items, Py_ssize_t c
 }
 
 /// Returns a member of the reader, after opening this process's node if necessary.
-template <PyObject* Reader::*member>
+template <PyObject* Reader::*member, bool is_read = false>
 PyObject* reader_opened(PyObject* self, PyObject*) {
-  return guarded([&] {
-    node_of(self);
-    return Ref::share(reader_of(self).*member);
-  });
+  return guarded([&] { return Ref::share(opened(self, is_read).*member); });
+}
+
+PyObject* reader_node_for(PyObject* self, PyObject* key) {
+  return guarded([&] { return node_for(self, key); });
 }
 
 int reader_init(PyObject* self, PyObject* arguments, PyObject*) {
@@ -208,15 +231,18 @@ void define_reader(PyObject* module) {
   static PyMethodDef methods[] = {
       {"get", as_c_function(&reader_get), METH_FASTCALL | METH_KEYWORDS,
        "get($self, key, default=None, *, type=None)\n--\n\n"
-       "Returns the value of `key` on this node, or `default`.\n\n"
-       "On a follower, a miss asks the member. A member never waits: after a miss,\n"
-       "the value is fetched in the background if another node holds it. If the\n"
-       "cache has a `loader`, a miss is loaded instead, as by `get_or_load`. `default` is then\n"
+       "Returns the value of `key`, or `default`. `type` rebuilds it, as for `get_or_load`.\n\n"
+       "A follower asks its member, and finds every key that the region holds. A member reads\n"
+       "its own memory, and fetches a missed value in the background. It waits only if a read is\n"
+       "its first call: up to a second for the join, and never inside an event loop.\n\n"
+       "If the cache has a `loader`, a miss is loaded instead, as by `get_or_load`. `default` is then\n"
        "returned if the loader finds no value, which is what its None means with `empty_ttl` or the raw "
-       "codec.\n`type` rebuilds the value, as for `get_or_load`."},
+       "codec."},
       {"_begin_load", as_c_function(&reader_begin_load), METH_FASTCALL, nullptr},
       {"_node", reader_opened<&Reader::node>, METH_NOARGS, nullptr},
+      {"_node_for", reader_node_for, METH_O, nullptr},
       {"_own", reader_opened<&Reader::replica>, METH_NOARGS, nullptr},
+      {"_for_read", reader_opened<&Reader::replica, true>, METH_NOARGS, nullptr},
       {},
   };
   PyType_Slot slots[] = {

@@ -34,10 +34,11 @@ Ref witness_create(Arguments arguments) {
                                         std::string{key_of(arguments[3])}}));
 }
 
-/// Returns null for a witness of the parent process.
+/// Returns null for a witness of the parent process, or of a retired node.
 const Witness* own_witness(PyObject* object) {
   if (Py_TYPE(object) != Box<Witness>::type) raise(PyExc_TypeError, "geolru: this is no witness");
-  return Box<Witness>::own(object);
+  const Witness* const witness = Box<Witness>::own(object);
+  return witness != nullptr && !Box<Node>::unwrap(witness->node.get()).is_retired() ? witness : nullptr;
 }
 
 /// Returns whether the node still serves the witness's entry. Does not count as a use.

@@ -22,7 +22,7 @@ def _terms(ttl: Duration | None, tags: Tags, timeout: Duration | None, alone_if_
 class Atomic(Base):
     def _decide(self, call: _Call[P, R], key: Key, *args: P.args, **kwargs: P.kwargs) -> R:
         replica = self._own()
-        replica.join((key,))
+        replica.join((key,), blocks_loop=True)  # Without the wait, the call could raise Unreachable.
         return run(replica, call(replica, key, *args, **kwargs))
 
     async def _adecide(self, call: _Call[P, R], key: Key, *args: P.args, **kwargs: P.kwargs) -> R:

@@ -1,4 +1,5 @@
 """The part of Cache that holds its options, and opens and closes each process's node."""
+import threading
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
@@ -23,6 +24,16 @@ def as_keys(keys: Iterable[K]) -> tuple[K, ...]:
     return tuple(keys)
 
 
+class Use:
+    """How one process uses a cache. The lock is held while the cache closes or reopens."""
+
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        self.is_closed = False
+        self.blocks = 0  # The `with` blocks that are running.
+        self.follows_lifespans = False  # A lifespan has had the cache open, and no `close` has ended that.
+
+
 class Base(_core.Reader):
     _reads_environment = False
     _url: str | None = None  # Set if the cache was made from one, and so does not use gunicorn's member.
@@ -39,7 +50,7 @@ class Base(_core.Reader):
             if function is not None and not callable(function):
                 raise TypeError(f"geolru: {name} must be a function, not a {type(function).__name__}")
         self._replica: Replica | None = None
-        self._closed_in: _process.Process | None = None
+        self._uses: dict[_process.Process, Use] = {}
         self._subscriptions: list[Subscription] = []
         decode = None if isinstance(self._codec, _codecs.Raw) else self._codec.decode
         _core.Reader.__init__(self, decode, isinstance(self._codec, _codecs.Msgpack), loader is not None)
@@ -61,38 +72,76 @@ class Base(_core.Reader):
             known = self._typed_codecs[name] = kind, self._make_typed(lambda: kind, None)
         return known[1]
 
-    def _open(self) -> Replica:
-        """Called by the base class at the first call in each process. Its `_own()` returns the result."""
-        process = _process.current()
-        with process.lock:
-            if self._replica is None or self._replica.process is not process:
-                self._replica = Replica(self._options, self._codec, self._log, self._closed_in is process,
-                                        self._prefers_newest_snapshot)
-                process.close_at_exit(self)
-                for subscription in self._subscriptions:
-                    subscription._start(self._replica)
-            return self._replica
+    def _use(self) -> Use:
+        return self._uses.setdefault(_process.current(), Use())
+
+    def _opened(self) -> Replica | None:
+        """Returns this process's replica, which may be closed."""
+        return self._replica if self._replica and self._replica.process is _process.current() else None
+
+    def _open(self, is_closed: bool) -> Replica:
+        """Needs the process's lock. A local cache keeps its node, which has the only copy of its entries."""
+        replica = previous = self._opened()
+        if not replica or replica.has_cluster:
+            self._replica = replica = Replica(self._options, self._codec, self._log, is_closed,
+                                              self._prefers_newest_snapshot)
+            replica.process.close_at_exit(self)
+            if previous:
+                previous.node.retire()
+        for subscription in self._subscriptions if replica.role.has_own_entries else ():
+            subscription._start(replica)
+        return replica
+
+    def _first_call(self, is_read: bool) -> Replica:
+        """Called by the base class for each new node. Its `_own()` and `_for_read()` return the result."""
+        with _process.current().lock:
+            replica = self._opened() or self._open(self._use().is_closed)
+            replica.note_call(is_read)
+            return replica
+
+    def _ensure_open(self) -> None:
+        """Opens or reopens the cache, and needs the lock of its use. A failure leaves the cache closed."""
+        use = self._use()
+        with _process.current().lock:
+            if use.is_closed:
+                self._subscriptions[:] = [each for each in self._subscriptions if each._resumes]
+            if use.is_closed or not self._opened():
+                self._open(False)
+                use.is_closed = False
+
+    def _end_block(self, close: Callable[[], object]) -> None:
+        """Calls `close`, unless another block or a lifespan still uses the cache."""
+        with (use := self._use()).lock:
+            use.blocks = max(use.blocks - 1, 0)  # A forked child may leave a block of its parent.
+            follows_lifespans = use.follows_lifespans
+            if not (use.blocks or follows_lifespans and _process.current().lifespans):
+                close()
+                use.follows_lifespans = follows_lifespans
 
     def close(self) -> None:
         """Delivers this node's last writes, for at most a second, leaves the cluster, and ends the watches.
 
-        The cache then goes on as a local one. Other processes, also those that are forked later, are not
-        affected. The end of the interpreter closes every cache.
+        The cache then goes on as a local one, until `with` reopens it. If it had a cluster, its first write
+        logs a warning, and `confirm` returns False. Other processes, also those that are forked later, are
+        not affected. The end of the interpreter closes every cache.
         """
-        process = _process.current()
-        with process.lock:
-            self._closed_in = process
-        if self._replica and self._replica.process is process:
-            for subscription in list(self._subscriptions):
-                subscription._stop(timeout=1)
-            self._replica.close()
+        with (use := self._use()).lock:
+            with _process.current().lock:
+                use.is_closed, use.follows_lifespans = True, False
+            if replica := self._opened():
+                for subscription in list(self._subscriptions):
+                    subscription._stop(timeout=1)
+                replica.close()
 
     def __enter__(self: B) -> B:
-        self._node()
+        """Opens or reopens the cache. If blocks or lifespans overlap, the last one to end closes it."""
+        with (use := self._use()).lock:
+            self._ensure_open()
+            use.blocks += 1
         return self
 
     def __exit__(self, *exception: object) -> None:
-        self.close()
+        self._end_block(self.close)
 
     def __reduce__(self) -> Any:
         raise TypeError("geolru: a Cache cannot be pickled or copied; make it a global of a module, and each "

@@ -3,7 +3,7 @@ import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from . import _records
+from . import _process, _records
 from ._atomic import Atomic
 from ._base import K, Tags, as_keys
 from ._decisions import KEEP
@@ -37,17 +37,19 @@ class Cache(Constructible, Reading, Loading, Atomic):
     - `erase` removes a key in every region. Call it after the database's commit.
     - `set` writes a value that only the cache has, such as a session.
     - `fetch` reads such a value. On a miss, it asks the nodes that hold the key.
-    - `get` reads only this node's memory, for paths that must not wait.
+    - `get` reads only a running member's memory, for paths that must not wait.
 
     The keyword arguments are the options of the C++ library, such as `capacity_bytes`, `ttl`, `region`,
     `listen`, `seeds` and `secrets`. Durations are seconds, timedeltas or text such as "10m". Sizes are
     numbers or text such as "256MiB". Without `listen` and `seeds`, the cache is local to the process.
 
     The constructor only checks the options. Each process opens its own node at its first call, so a cache may
-    be made at import, before a server forks its workers. Workers share the port of `listen`.
+    be made at import, before a server forks its workers. Workers share the port of `listen`. If that
+    call is a read, a member waits up to a second for its join, unless that would block an event loop.
 
     With `follow`, the process keeps only the entries that it reads, and a member executes its other calls.
-    Misses and writes then wait for that member, and `scan` and `watch` raise RuntimeError.
+    Misses and writes then wait for that member, and `scan` and `watch` raise RuntimeError. `get`, `get_many`,
+    `in` and `ttl` find every key that the region holds.
 
     Args:
         codec: "msgpack", "raw", "json", "pickle", or an object with `encode` and `decode`.
@@ -121,9 +123,11 @@ class Cache(Constructible, Reading, Loading, Atomic):
 
     def scan(self, prefix: Key = "") -> Iterator[_records.Found]:
         """Yields this node's entries in no particular order, including every one that is there throughout."""
+        replica = self._for_read()
+        replica.join_first(None)
         position: int | None = 0
         while position is not None:
-            found, position = self._node().scan(position, _SCAN_STEP, prefix)
+            found, position = replica.node.scan(position, _SCAN_STEP, prefix)
             yield from map(_records.Found, found)
 
     def __iter__(self) -> Iterator[Any]:
@@ -141,9 +145,10 @@ class Cache(Constructible, Reading, Loading, Atomic):
         if inspect.iscoroutinefunction(callback):
             raise TypeError("geolru: watch() calls its function on a thread and cannot await it; pass a "
                             "plain function that hands the event to loop.call_soon_threadsafe")
-        subscription, replica = Subscription(prefix, callback, self._subscriptions), self._own()
-        with replica.process.lock:
-            subscription._start(replica)
+        with (process := _process.current()).lock:
+            resumes = not (self._use().blocks or process.lifespans)
+            subscription = Subscription(prefix, callback, self._subscriptions, resumes)
+            subscription._start(self._own())
             self._subscriptions.append(subscription)
         return subscription
 

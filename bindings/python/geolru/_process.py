@@ -87,6 +87,8 @@ class Courier:
 class Process:
     def __init__(self) -> None:
         self.lock = threading.RLock()  # Held while a cache opens its node.
+        self.lifespans: set[object] = set()  # A token for each running lifespan of `asgi`.
+        self.lifespan_lock = threading.Lock()  # Held while a lifespan opens or closes the caches.
         self.log = Courier("geolru-log", _LOG_LINES_MAX)
         self.handovers = Handovers()
         # Each call that is under way posts two messages at most, so the callers bound this mailbox.

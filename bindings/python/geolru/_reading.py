@@ -34,18 +34,23 @@ class Reading(Base):
         return self.get_many((key,), type=type).get(key, default)
 
     def __contains__(self, key: Key) -> bool:
-        """Whether this node holds a value, even one that does not decode. Does not count as a use."""
-        return self._node().contains(key)
+        """Whether this member, or a follower's region, holds a value, even one that does not decode.
+
+        On a member, this does not count as a use.
+        """
+        return self._node_for(key).contains(key)
 
     def ttl(self, key: Key) -> float | None:
-        """Returns the seconds for which `key` will still be served, or None on a miss."""
-        return self._node().ttl(key)
+        """Returns the seconds for which `key` will still be served, or None unless `key in self`."""
+        return self._node_for(key).ttl(key)
 
     def get_many(self, keys: Iterable[K], *, type: Any = None) -> dict[K, Any]:
         """Like `get` for each key. The result lacks the keys that missed."""
-        wanted, replica, typed = as_keys(keys), self._own(), self._typed(type)
+        wanted, replica, typed = as_keys(keys), self._for_read(), self._typed(type)
         if self._loader:
             return _found(wanted, (self._load(key, type) for key in wanted))
+        if replica.holds_reads:
+            replica.join(wanted)
         return _found(wanted, (replica.decode(data, True, typed) for data in replica.node.get_many(wanted)))
 
     def fetch(self, key: Key, default: Any = None, *, type: Any = None, reach: Reach | None = None,
@@ -59,7 +64,7 @@ class Reading(Base):
         other regions unless its reach is "region", and raises Unreachable after that time.
         """
         limit = None if timeout is None else milliseconds("timeout", timeout)
-        replica, reach, codec = self._own(), checked_reach(reach), self._typed(type)
+        replica, reach, codec = self._for_read(), checked_reach(reach), self._typed(type)
         if (value := replica.hit(key, codec)) is NOT_HELD:
             value = _only(replica.fetch_many((key,), reach, codec, limit), limit)
         return default if value is MISSING else value
@@ -68,7 +73,7 @@ class Reading(Base):
                      timeout: Duration | None = None) -> Any:
         """`fetch` for asyncio."""
         limit = None if timeout is None else milliseconds("timeout", timeout)
-        replica, reach, codec = self._own(), checked_reach(reach), self._typed(type)
+        replica, reach, codec = self._for_read(), checked_reach(reach), self._typed(type)
         if (value := replica.hit(key, codec)) is NOT_HELD:
             value = _only(await replica.afetch_many((key,), reach, codec, limit), limit)
         return default if value is MISSING else value
@@ -76,11 +81,12 @@ class Reading(Base):
     def fetch_many(self, keys: Iterable[K], *, type: Any = None, reach: Reach | None = None) -> dict[K, Any]:
         """Like `fetch` for all keys at once. The result lacks the keys that missed."""
         wanted = as_keys(keys)
-        return _found(wanted, self._own().fetch_many(wanted, checked_reach(reach), self._typed(type)).values)
+        fetched = self._for_read().fetch_many(wanted, checked_reach(reach), self._typed(type))
+        return _found(wanted, fetched.values)
 
     async def afetch_many(self, keys: Iterable[K], *, type: Any = None,
                           reach: Reach | None = None) -> dict[K, Any]:
         """`fetch_many` for asyncio."""
         wanted = as_keys(keys)
-        fetched = await self._own().afetch_many(wanted, checked_reach(reach), self._typed(type))
+        fetched = await self._for_read().afetch_many(wanted, checked_reach(reach), self._typed(type))
         return _found(wanted, fetched.values)

@@ -7,12 +7,12 @@ import logging
 import queue
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, cast
 
 from . import _core, _process, _snapshots
 from ._codecs import Codec, Raw
-from ._options import Key, Reach, milliseconds
+from ._options import EntryOptions, Key, Reach, milliseconds
 from ._outage import Outage
 
 Log = Callable[[int, str], object]
@@ -25,7 +25,8 @@ NOT_HELD = object()
 _LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
 
 # A node opens at a worker's first request. For this many seconds, a miss of a call that may wait anyway also
-# waits until the node is ready, so that the worker does not load what the cluster already holds.
+# waits for the join, so that the worker does not load what the cluster already holds. The other reads wait
+# only if a read was the first call.
 _JOINING_MAX = 1.0
 _POLL = 0.005
 
@@ -81,33 +82,39 @@ _FOLLOWER = Role(joins=False, is_ready_alone=False, writes_wait=True, has_own_en
 
 
 class Replica:
-    def __init__(self, options: _core.Options, codec: Codec, log: Log, local: bool,
+    def __init__(self, options: _core.Options, codec: Codec, log: Log, is_closed: bool,
                  prefers_newest_snapshot: bool) -> None:
         self.process = _process.current()
         self.codec = codec
         self.mailbox = self.process.calls.mailbox
         summary = options.summary()
-        self.role = _FOLLOWER if summary["follow"] and not local else _MEMBER
+        self.role = _FOLLOWER if summary["follow"] and not is_closed else _MEMBER
+        self.has_cluster: bool = summary["replicated"]
         self.serves_stale: bool = summary["stale_if_error"] > 0
-        self.confirms_writes: bool = summary["confirm_writes"] and summary["replicated"]
+        self.has_source_lag: bool = summary["source_lag"] > 0
+        self.confirms_writes: bool = summary["confirm_writes"] and self.has_cluster
         self.empty_ttl = milliseconds("empty_ttl", summary["empty_ttl"])
         self.refresh_after = milliseconds("refresh_after", summary["refresh_after"] or 0) or None
         self.unshared_loads = 0  # Abandoned loads whose result could not be stored.
+        self._log, self._has_logged_options = log, False
         self.refreshes: set[object] = set()  # The loads that have left their refresh to another thread.
         self.stores_none = not isinstance(codec, Raw)
 
         self._is_green = not inspect.isbuiltin(threading.get_ident)  # gevent has patched the threads.
         self.has_threads = not _process.is_uwsgi_master()
-        log_mailbox = self.process.log.mailbox if self.has_threads else None
-        open_node = functools.partial(options.open, log_mailbox, functools.partial(_log_line, log), local)
-        snapshots = b"" if local else summary["snapshot_dir"]
+        mailbox = self.process.log.mailbox if self.has_threads else None
+        open_node = functools.partial(options.open, mailbox, functools.partial(_log_line, log), is_closed)
+        snapshots = b"" if is_closed else summary["snapshot_dir"]
         self.node = (_snapshots.open_in_free_directory(open_node, snapshots, prefers_newest_snapshot)
                      if snapshots else open_node(b""))
+        if is_closed and self.has_cluster:
+            self.node.close()
         self.outage = Outage(self.node)
         if self.has_threads:
             self.process.log.start()
             self.process.calls.start()
-        self.is_joining = summary["replicated"] and not local and self.role.joins
+        self.is_joining = self.has_cluster and self.role.joins
+        self.holds_reads: bool | None = None  # Whether even a `get` joins. The first call decides that.
         self.connect_timeout: float = summary["connect_timeout"]
         self._joined_by = time.monotonic() + min(_JOINING_MAX, self.connect_timeout)
 
@@ -135,23 +142,46 @@ class Replica:
             self.node.note_decode_miss(was_hit)
             return MISSING
 
-    def _must_join(self, keys: tuple[Key, ...]) -> bool:
-        if self.is_joining and time.monotonic() >= self._joined_by:
-            self.is_joining = False
-        return self.is_joining and not all(map(self.node.contains, keys))
+    def note_bad_options(self, error: Exception) -> None:
+        if not self._has_logged_options:
+            self._has_logged_options = True
+            self._log(logging.WARNING, "a loaded value is returned but not stored, because its options are "
+                      f"invalid: {str(error).removeprefix('geolru: ')}. This is logged only once")
 
-    def join(self, keys: tuple[Key, ...]) -> None:
-        """Waits for the node to become ready if it has just been opened and lacks one of the keys."""
-        if self._must_join(keys):
-            self.node.wait_ready(milliseconds("timeout", self._joined_by - time.monotonic()))
-            self.is_joining = False
+    def note_call(self, is_read: bool) -> None:
+        if self.holds_reads is None:
+            self.holds_reads = is_read and self.is_joining
 
-    async def ajoin(self, keys: tuple[Key, ...]) -> None:
-        while self._must_join(keys):
-            if self.node.wait_ready(0):
-                self.is_joining = False
-            else:
-                await asyncio.sleep(_POLL)
+    def _still_joins(self) -> bool:
+        if self.is_joining and (time.monotonic() >= self._joined_by or self.node.wait_ready(0)
+                                or not self.node.health()["joining"]):
+            self.is_joining = self.holds_reads = False
+        return self.is_joining
+
+    def _pauses(self, keys: tuple[Key, ...] | None, options: EntryOptions | None) -> Iterator[float]:
+        """Yields the times to sleep for the join, unless the node has all keys. None stands for every key."""
+        if self._still_joins() and (keys is None or not all(map(self.node.contains, keys))):
+            limit = options.wait_at_most if options else None
+            deadline = self._joined_by if limit is None else time.monotonic() + limit / 1000
+            while (left := deadline - time.monotonic()) > 0 and self._still_joins():
+                yield min(left, _POLL)
+
+    def join(self, keys: tuple[Key, ...] | None, options: EntryOptions | None = None,
+             blocks_loop: bool = False) -> None:
+        """Waits for the join of a node that has just been opened, within the `wait_at_most` of `options`."""
+        if self._still_joins() and (blocks_loop or not asyncio._get_running_loop()):
+            for pause in self._pauses(keys, options):
+                time.sleep(pause)
+
+    async def ajoin(self, keys: tuple[Key, ...], options: EntryOptions | None = None) -> None:
+        for pause in self._pauses(keys, options):
+            await asyncio.sleep(pause)
+
+    def join_first(self, keys: tuple[Key, ...] | None) -> bool:
+        """`join` for the reads that do not wait otherwise. Returns False if no later one will wait."""
+        if self.holds_reads:
+            self.join(keys)
+        return bool(self.holds_reads)
 
     def hit(self, key: Key, codec: Codec | None = None) -> Any:
         """The short way of a fetch. Returns the value or MISSING, or NOT_HELD if it takes `fetch_many`."""

@@ -12,16 +12,22 @@ _EVENTS_AT_ONCE = 64
 
 
 class Subscription:
-    """A watch. It lasts until it or its cache is closed, and forked workers get one of their own."""
+    """A watch. It lasts until it or its cache is closed, and forked workers get one of their own.
+
+    It resumes when the cache reopens, unless it began inside a `with` block or lifespan, whose next run would
+    begin it again. It may miss the changes in between.
+    """
 
     def __init__(self, prefix: Key, callback: Callable[[_records.Event], object],
-                 active: list["Subscription"]) -> None:
+                 active: list["Subscription"], resumes: bool) -> None:
+        self._resumes = resumes
         self._prefix = prefix
         self._callback = callback
         self._active = active
         self._running: tuple[_process.Process, _process.Courier, _core.Watch] | None = None
 
     def _start(self, replica: Replica) -> None:
+        self._stop(timeout=0)
         courier = _process.Courier("geolru-watch", _EVENTS_AT_ONCE)
         watch = replica.node.watch(self._prefix, courier.mailbox, functools.partial(self._deliver, replica))
         self._running = replica.process, courier, watch

@@ -4,7 +4,7 @@ import sys
 import time
 from collections.abc import Callable
 
-from . import _base, _options, _process
+from . import _base, _options
 from ._options import Duration
 from ._replica import Replica
 
@@ -26,8 +26,11 @@ def _make_caches_of_django() -> None:
 def all_caches() -> list[_base.Base]:
     """Returns the caches that this process has not closed, also those in Django's settings."""
     _make_caches_of_django()
-    process = _process.current()
-    return [cache for cache in list(_base.caches.values()) if cache._closed_in is not process]
+    return [cache for cache in list(_base.caches.values()) if not cache._use().is_closed]
+
+
+def open_caches() -> list[_base.Base]:
+    return [cache for cache in list(_base.caches.values()) if cache._opened() and not cache._use().is_closed]
 
 
 def _open_and_wait(seconds_for: Callable[[Replica], float], goes_on: Callable[[], bool]) -> bool:
@@ -58,11 +61,9 @@ def open_all(timeout: Duration | None = 5) -> bool:
     return _open_and_wait(lambda _: seconds, lambda: True)
 
 
-def drain_all() -> None:
+def drain_all(stays: Callable[[_base.Base], object] = lambda cache: False) -> None:
     """Hands the keys of this process's open caches to their neighbours, all at once."""
     deadline = time.monotonic() + _DRAINING_SECONDS_MAX
-    process = _process.current()
-    nodes = [cache._replica.node for cache in list(_base.caches.values())
-             if cache._replica and cache._replica.process is process]
+    nodes = [cache._node() for cache in open_caches() if not stays(cache)]
     while (nodes := [node for node in nodes if not node.drain(0)]) and time.monotonic() < deadline:
         time.sleep(_POLL_SECONDS)

@@ -1,5 +1,8 @@
 """A lifespan for FastAPI and Starlette with which a reload of `uvicorn --workers` keeps the cache.
 
+    import fastapi
+    import geolru.asgi
+
     app = fastapi.FastAPI(lifespan=geolru.asgi.lifespan)
 
 A lifespan of your own can enter it with `async with geolru.asgi.lifespan():`.
@@ -16,7 +19,7 @@ import pathlib
 import time
 from collections.abc import AsyncIterator
 
-from . import _markers, _process, _workers
+from . import _base, _markers, _process, _workers
 
 _POLL_SECONDS = 0.05
 
@@ -41,22 +44,52 @@ def _younger_workers() -> list[int]:
     return found
 
 
-def _leave() -> None:
+def _await_younger_workers() -> None:
     deadline = time.monotonic() + _workers.WARMING_SECONDS_MAX
     is_worker = multiprocessing.parent_process() is not None
     while is_worker and not all(map(_is_warm, _younger_workers())) and time.monotonic() < deadline:
         time.sleep(_POLL_SECONDS)
-    _workers.drain_all()
-    _process.current().close_all()
+
+
+def _enter(process: _process.Process) -> bool:
+    """Returns whether the caches are warm."""
+    with process.lifespan_lock:
+        for cache in _workers.all_caches():
+            cache._use().follows_lifespans = True
+        for cache in list(_base.caches.values()):
+            with (use := cache._use()).lock:
+                if use.follows_lifespans and process.lifespans:  # This lifespan may have been cancelled.
+                    cache._ensure_open()
+    return _workers.warm_up()
+
+
+def _leave(process: _process.Process) -> None:
+    with process.lifespan_lock:
+        if process.lifespans:
+            return
+        _await_younger_workers()
+        _workers.drain_all(lambda cache: cache._use().blocks)
+        for cache in _workers.open_caches():
+            with (use := cache._use()).lock:
+                if not use.blocks:
+                    cache.close()
+                use.follows_lifespans = True
 
 
 @contextlib.asynccontextmanager
 async def lifespan(app: object = None) -> AsyncIterator[None]:
-    """Opens the caches and waits until they are warm. At the end, hands their keys over and closes them."""
-    if not await asyncio.to_thread(_workers.warm_up):
-        _process.logger.warning(_workers.NOT_WARM)
-    _markers.claim(f"warm-{os.getpid()}")
+    """Opens the caches and waits until they are warm. At the end, hands their keys over and closes them.
+
+    A later lifespan reopens them, except those on which the program has called `close`. If lifespans or
+    `with` blocks overlap, the last one to end closes a cache.
+    """
+    process = _process.current()
+    process.lifespans.add(token := object())
     try:
+        if not await asyncio.to_thread(_enter, process):
+            _process.logger.warning(_workers.NOT_WARM)
+        _markers.claim(f"warm-{os.getpid()}")
         yield
     finally:
-        await asyncio.to_thread(_leave)
+        process.lifespans.remove(token)
+        await asyncio.to_thread(_leave, process)

@@ -113,7 +113,8 @@ class LRUCache:
         return _key_of(key) in self.cache
 
     def __enter__(self: C) -> C:
+        self.cache.__enter__()
         return self
 
     def __exit__(self, *exception: object) -> None:
-        self.close()
+        self.cache._end_block(self.close)

@@ -110,8 +110,8 @@ class _Cached:
             if decoder is MISSING:
                 decoder = self._prepare()
             # These lines repeat `get_or_load`, so that a hit needs no further frame and no partial.
-            if cache._own().is_joining:
-                cache._own().join((key,))
+            if (replica := cache._for_read()).is_joining:
+                replica.join((key,), chosen)
             begun = cache._begin_load(key, chosen, decoder, namespace, False)
             if type(begun) is not Call and begun is not MISSING:
                 return begun

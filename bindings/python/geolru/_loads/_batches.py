@@ -26,7 +26,7 @@ def _load_one(load: BatchLoader, key: Any) -> Any:
 
 def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoader,
                      options: EntryOptions | None, terms: Terms) -> dict[Any, Any]:
-    replica = cache._own()
+    replica = cache._for_read()
     given = {as_bytes(key): key for key in keys}
     asked: set[bytes] = set()
     failures: list[str] = []

@@ -206,9 +206,9 @@ class _TaskLoad(Load):
 
 async def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: EntryOptions | None,
                       terms: Terms) -> Any:
-    replica = cache._own()
+    replica = cache._for_read()
     if replica.is_joining:
-        await replica.ajoin((key,))
+        await replica.ajoin((key,), options)
     has_erased, pause_max = False, _PAUSE_SECONDS
     begin = functools.partial(cache._begin_load, key, options, terms.decoder, terms.namespace, terms.reloads)
     value = begin()

@@ -81,8 +81,8 @@ class _ThreadLoad(Load):
 def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: EntryOptions | None,
                 terms: Terms = _terms.PLAIN, no_row: Any = None) -> Any:
     """Returns the value, or `no_row` if the source has none."""
-    if cache._own().is_joining:
-        cache._own().join((key,))
+    if (replica := cache._for_read()).is_joining:
+        replica.join((key,), options)
     begun = cache._begin_load(key, options, terms.decoder, terms.namespace, terms.reloads)
     if type(begun) is not _core.Call and begun is not MISSING:
         return begun
