@@ -54,12 +54,34 @@ def test_a_result_from_before_an_erase_is_returned_and_not_stored(load, value, c
         assert load(cache, "another") == value
 
 
-@pytest.mark.parametrize("as_of, complaint", [
-    (datetime.datetime(2020, 1, 1), "time zone"), ("now", "aware"),
-    (time.time() * 1000, "smaller unit"), (float("nan"), "seconds")])
-def test_a_time_that_could_be_misread_is_refused(cache, as_of, complaint):
-    with pytest.raises((TypeError, ValueError), match=complaint):
-        load_blocking(cache, geolru.Loaded("row", as_of=as_of))
+@every_load
+@pytest.mark.parametrize("options, complaint", [
+    ({"ttl": 0}, None), ({"ttl": datetime.timedelta(microseconds=-1)}, None),
+    ({"ttl": float("nan")}, "not a number"), ({"ttl": [1]}, "timedelta"), ({"stale_if_error": -1}, "stale"),
+    ({"tags": list("123456789")}, "tags"), ({"tags": [7]}, "tag 7"), ({"tags": "\ud800"}, "surrogates"),
+    ({"as_of": datetime.datetime(2020, 1, 1)}, "time zone"), ({"as_of": "now"}, "aware"),
+    ({"as_of": time.time() * 1000}, "smaller unit"), ({"as_of": float("nan")}, "seconds")])
+def test_a_result_with_unusable_options_is_returned_and_not_stored(load, options, complaint, caplog):
+    with geolru.Cache() as cache:
+        assert [load(cache, geolru.Loaded(row, **options)) for row in "ab"] == ["a", "b"]
+        assert "key" not in cache and cache.stats().loads_not_stored == 2
+    assert [complaint in line for line in caplog.messages] == [True] * bool(complaint)
+
+
+@pytest.mark.parametrize("ttl", [0, float("nan")])
+def test_bad_options_of_a_call_or_a_write_still_raise(cache, ttl):
+    with pytest.raises(ValueError, match="ttl"):
+        load_blocking(cache, "row", ttl=ttl)
+    with pytest.raises(ValueError, match="ttl"):
+        cache.cached(key="key")(lambda: "row").set(geolru.Loaded("row", ttl=ttl))
+
+
+@pytest.mark.parametrize("load", [load_in_caller, load_asynchronously, load_batch])
+def test_the_caller_that_refreshes_gets_a_result_that_has_no_time_left(load, clock):
+    with geolru.Cache(clock=clock, refresh_after=1) as cache:
+        load(cache, "held")
+        clock.advance(2)
+        assert load(cache, geolru.Loaded("new", ttl=0)) == "new" != cache.get("key")
 
 
 @pytest.mark.parametrize("load", [load_in_caller, load_asynchronously, load_batch])

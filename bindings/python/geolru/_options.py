@@ -160,6 +160,9 @@ class Loaded:
     The durations replace those of the call, and the tags are added to the call's. Callers get `value`.
     `as_of` is the time up to which the source, such as a database replica, had every commit. The value then
     never outlives the erase of a later commit.
+
+    With a `ttl` of zero or less, the value is returned and not stored. The same goes for invalid options,
+    such as a ninth tag, which are logged once.
     """
 
     value: Any

@@ -79,7 +79,7 @@ class Results:
         # With options of its own, a None is stored as a value, for `empty_ttl`.
         result = Loaded(None, stale_if_error=0) if value is None else value
         try:
-            row = _terms.encoded(replica, result, options, self._terms)
+            row = _terms.encoded(replica, result, options, self._terms, is_write=True)
         except _terms.Unstorable:
             row = None
         self.erase_key_of_0_2(key, call)

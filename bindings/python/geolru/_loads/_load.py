@@ -35,6 +35,7 @@ class Load:
         self.has_left = False  # The caller no longer waits, so a failure of its loader is only logged.
         self._has_led = False  # The call's own loader has delivered `_data`.
         self._data: bytes | None = None
+        self._may_lag = replica.has_source_lag or bool(options and options.source_lag)
         self._declined: Any = MISSING  # The result of the call's own loader, if `condition` refused it.
         self._error = ""  # Describes the exception of the call's own loader.
 
@@ -84,6 +85,7 @@ class Load:
             return
         chosen = _terms.in_namespace(chosen, self.options, self.terms, self.hit is not None)
         self._has_led, self._data = True, data
+        self._may_lag |= chosen is not None and chosen.as_of is not None
         promise.fulfil(data, chosen, True)
 
     def fail(self, promise: _core.Promise, error: Exception) -> None:
@@ -102,8 +104,8 @@ class Load:
         return self.replica.decode(self.hit, True, self.terms.typed)
 
     def _is_still_held(self) -> bool:
-        """Returns True if a refresh has left the held value in place, as when its source was behind."""
-        entry = self.replica.node.peek(self.key)
+        """Returns True if a refresh has left the held value in place, and its source may be behind."""
+        entry = self.replica.node.peek(self.key) if self._may_lag else None
         return entry is not None and entry.data() == self.hit
 
     def outcome(self) -> Any:

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any, Literal, Protocol
 
 from .._codecs import Codec, Json, Msgpack, Pickle
-from .._options import NO_OPTIONS, TAGS_MAX, EntryOptions, Key, Loaded, as_bytes, entry_options
+from .._options import NO_OPTIONS, TAGS_MAX, EntryOptions, Key, Loaded, as_bytes, as_tags, entry_options
 from .._replica import MISSING, Replica
 from . import _borrowing
 
@@ -67,12 +67,28 @@ def bare(result: Any) -> Any:
     return result.value if isinstance(result, Loaded) else result
 
 
-def encoded(replica: Replica, result: Any, options: EntryOptions | None, terms: Terms) -> Row | None:
+def _options_of(replica: Replica, loaded: Loaded, is_write: bool) -> EntryOptions | None:
+    """Bad options fail only a write. A load gets a TTL of zero, with which the library stores nothing."""
+    tags: tuple[Key, ...] = ()  # Valid tags still decide which callers may share the result.
+    try:
+        for tag in as_tags(loaded.tags):
+            if not isinstance(as_bytes(tag), bytes):
+                raise TypeError(f"geolru: the tag {tag!r} is not str or bytes; convert it, as with str()")
+            tags += (tag,)
+        return entry_options(loaded.ttl, tags, loaded.refresh_after, loaded.stale_if_error,
+                             as_of=loaded.as_of)
+    except (TypeError, ValueError, ArithmeticError) as error:
+        if is_write:
+            raise
+        replica.note_bad_options(error)
+        return entry_options(0, tags)
+
+
+def encoded(replica: Replica, result: Any, options: EntryOptions | None, terms: Terms,
+            is_write: bool = False) -> Row | None:
     """Returns the bytes of a loader's result and the options that it chose, or None if it has no value."""
-    value, chosen = bare(result), None
-    if isinstance(result, Loaded):
-        chosen = entry_options(result.ttl, result.tags, result.refresh_after, result.stale_if_error,
-                               as_of=result.as_of)
+    value = bare(result)
+    chosen = _options_of(replica, result, is_write) if isinstance(result, Loaded) else None
     if value is NO_ROW or value is None and not replica.stores_none:
         return None
     empty_ttl = options.empty_ttl if options and options.empty_ttl is not None else replica.empty_ttl
