@@ -1,11 +1,18 @@
 """A cache that the processes of all regions share, in process.
 
-    cache = geolru.Cache(ttl=600, region="eu-west", listen=":7400", seeds=["cache.us.internal:7400"])
+    import geolru
 
-    @cache.cached(ttl=60)
-    def user(user_id: int) -> dict[str, str]: ...
+    cache = geolru.Cache.from_env(capacity_bytes="256MiB", ttl="10m")
 
-Each process holds a replica, so a hit is a memory read. Writes reach the other processes a network hop later.
+    @cache.cached(ttl=60, key="user:{user_id}")
+    def user(user_id):
+        return {"id": user_id, "name": "Ada"}  # Read your database here.
+
+    user(42)             # Loads once for the whole region.
+    user(42)             # A memory read.
+    user.invalidate(42)  # Reaches every process, a network hop later.
+
+With GEOLRU_URL set, the process follows a cluster's servers. Without any variable, the cache is local.
 """
 from . import _interpreter  # noqa: F401
 from ._cache import Cache

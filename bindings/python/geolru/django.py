@@ -8,6 +8,7 @@
 OPTIONS are the arguments of geolru.Cache.from_url, or without a URL those of geolru.Cache.from_env, in either
 case. With `"from_env": False`, the `GEOLRU_` variables are ignored. A URL's fragment, or a LOCATION that is
 no URL, is a name. It tells apart caches within one cluster, and must be equal in all regions.
+The cluster's secret belongs in GEOLRU_SECRET.
 """
 import asyncio
 import copy

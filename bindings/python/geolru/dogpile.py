@@ -1,10 +1,14 @@
 """A back end for dogpile.cache.
 
+    import geolru.dogpile
+    from dogpile.cache import make_region
+
     region = make_region().configure("geolru", expiration_time=600, arguments={"url": "geolru://eu-a/shop"})
 
 The arguments are `lock_timeout` and those of geolru.Cache.from_url, or without `url` those of
 geolru.Cache.from_env. Regions whose arguments differ only in `ttl` and `lock_timeout` share one node. With
 `"from_env": False`, the `GEOLRU_` variables are ignored.
+The cluster's secret belongs in GEOLRU_SECRET.
 """
 import os
 import threading

@@ -1,5 +1,9 @@
 """A back end for Flask-Caching.
 
+    import flask
+    import flask_caching
+
+    app = flask.Flask(__name__)
     cache = flask_caching.Cache(app, config={
         "CACHE_TYPE": "geolru.flask.GeolruCache",
         "CACHE_GEOLRU_URL": "geolru://eu-a,eu-b/shop?region=eu-west",
@@ -8,6 +12,7 @@
 CACHE_OPTIONS are the arguments of geolru.Cache.from_url, or without a URL those of geolru.Cache.from_env.
 With `"from_env": False`, the `GEOLRU_` variables are ignored.
 Other options, such as those left over from Redis, are logged and ignored.
+The cluster's secret belongs in GEOLRU_SECRET.
 """
 import datetime
 from collections.abc import Mapping
