@@ -167,7 +167,7 @@ void memory_usage(Call& call) {
   value ? call.reply.integer(call.keys[0].size() + value->size() + entry_overhead_bytes) : call.reply.null();
 }
 
-void flush(Call& call, std::string_view name, unsigned database) {
+void flush(Call& call, std::string_view name, std::optional<unsigned> database) {
   const Arguments words = call.arguments;
   if (words.size() > 2 || (words.size() == 2 && !is_word(words[1], "sync") && !is_word(words[1], "async")))
     throw CommandError{syntax_error};
@@ -179,7 +179,7 @@ void flush(Call& call, std::string_view name, unsigned database) {
   call.node.flush_log.add(std::string{name} + " by client " + std::to_string(client.id) + " (" +
                           call.caller.transport().info().peer +
                           (client.name.empty() ? "" : ", " + in_quotes(client.name)) + ") empties " +
-                          (database == 0 ? "all databases" : "database " + std::to_string(database)) +
+                          (database ? "database " + std::to_string(*database) : "all databases") +
                           " in every region");
   call.reply.ok();
 }
@@ -209,7 +209,7 @@ std::span<const Command> key_commands() {
       {"memory|help", 2, list_subcommands},
       {"memory|usage", -3, memory_usage, Command::reads, {2, 2, 1}, Need::look},
       {"flushdb", -1, [](Call& call) { flush(call, "FLUSHDB", call.client.database); }, Command::writes},
-      {"flushall", -1, [](Call& call) { flush(call, "FLUSHALL", 0); }, Command::writes},
+      {"flushall", -1, [](Call& call) { flush(call, "FLUSHALL", std::nullopt); }, Command::writes},
   });
   return commands;
 }

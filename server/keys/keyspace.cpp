@@ -159,8 +159,8 @@ void Keyspace::erase_tag(Client& writer, std::string_view tag) {
   writer.seen.forget_all();
 }
 
-void Keyspace::flush(Client& writer, unsigned database) {
-  note_token(writer, database == 0 ? cache_.clear() : cache_.erase_tag(database_tag(database)));
+void Keyspace::flush(Client& writer, std::optional<unsigned> database) {
+  note_token(writer, database ? cache_.erase_tag(database_tag(*database)) : cache_.clear());
   writer.seen.forget_all();
   tracking_.invalidate_all();
 }

@@ -69,8 +69,8 @@ class Keyspace {
   void erase_as_save(Client& writer, std::string_view key);
   void erase_tag(Client& writer, std::string_view tag);
 
-  /// Flushing database 0 empties all databases.
-  void flush(Client& writer, unsigned database);
+  /// Empties one database, or all of them.
+  void flush(Client& writer, std::optional<unsigned> database);
 
  private:
   [[nodiscard]] AtomicOptions options_of_swap(const Draft& draft, std::size_t value_bytes) const;

@@ -179,6 +179,6 @@ AGAIN = [
     test_cluster.test_misses_expiry_and_other_databases_invalidate,
     test_cluster.test_only_the_chosen_keys_invalidate,
     test_cluster.test_an_invalidation_never_lands_inside_a_reply,
-    test_commands.test_flushdb_empties_one_database_except_in_database_zero,
+    test_commands.test_flushdb_empties_one_database_and_flushall_all,
 ]
 globals().update({test.__name__: test for test in AGAIN})

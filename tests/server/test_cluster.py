@@ -39,6 +39,18 @@ def test_writes_expiry_databases_and_tags_reach_the_other_region(pair):
     assert eu.pipeline([["GET", "a"], ["SELECT", 0], ["MGET", "a", "t"]]) == [None, "OK", [b"1", None]]
 
 
+def test_flushdb_in_database_zero_removes_evicted_keys_and_spares_the_sessions_of_another(world):
+    servers = world.start_pair("--capacity", "2MiB", "--session-keys", "db2/", "--kept-keys", "db2/")
+    eu, us = (server.connect() for server in servers)
+    pages = [f"page:{number}" for number in range(2000)]
+    eu.pipeline([["SELECT", 2], ["HSET", "ada", "cart", 1], ["SELECT", 0],
+                 *(["SET", page, "p" * 2000] for page in pages)])
+    replicated(eu, "FLUSHDB")
+    assert us.pipeline([["EXISTS", *pages], ["KEYS", "*"], ["DEL", *pages]]) == [0, [], 0]
+    assert us.pipeline([["SELECT", 2], ["HINCRBY", "ada", "cart", 1]]) == ["OK", 2]
+    eventually(lambda: "database 0 was flushed" in servers[1].log())
+
+
 def test_wait_for_a_write_that_a_neighbour_decided_needs_no_anti_entropy(world):
     flags = ("--gossip-interval", "1h", "--fetch-timeout", "20s")
     near = world.start_region(3, *flags)
@@ -91,6 +103,7 @@ def test_our_commands_show_the_cluster(pair):
 @pytest.mark.parametrize("change", [
     ["SET", "a", 2], ["DEL", "a"], ["INCR", "a"], ["EXPIRE", "a", 100], ["GEOLRU.ERASETAG", "red"],
     ["FLUSHALL"],
+    ["FLUSHDB"],
 ], ids=lambda words: words[0])
 @pytest.mark.parametrize("where", [0, 1], ids=["other region", "same server"])
 def test_a_change_in_any_region_invalidates(regions, pair, mode, change, where):
@@ -98,7 +111,7 @@ def test_a_change_in_any_region_invalidates(regions, pair, mode, change, where):
     replicated(eu, "GEOLRU.SET", "a", 1, "TAGS", "red")
     assert us.pipeline([["CLIENT", "TRACKING", "ON", *mode], ["GET", "a"]]) == ["OK", b"1"]
     regions[where].connect()(*change)
-    assert us.invalidated() == (None if change == ["FLUSHALL"] else [b"a"])
+    assert us.invalidated() == (None if change in (["FLUSHALL"], ["FLUSHDB"]) else [b"a"])
 
 
 def test_misses_expiry_and_other_databases_invalidate(pair):

@@ -59,13 +59,16 @@ def test_incr_is_atomic_among_the_clients_of_one_server(server):
     assert sorted(client.read() for client in clients for _ in range(300)) == list(range(1, 1201))
 
 
-def test_flushdb_empties_one_database_except_in_database_zero(client):
+def test_flushdb_empties_one_database_and_flushall_all(client):
     def sizes():
         return client.pipeline([each for n in range(3) for each in (["SELECT", n], ["DBSIZE"])])[1::2]
     client.pipeline([each for n in range(3) for each in (["SELECT", n], ["MSET", "a", n, "b", n])])
     client.pipeline([["SELECT", 1], ["EXPIRE", "a", 100], ["INCR", "b"], ["INCR", "new"], ["FLUSHDB"]])
     assert sizes() == [2, 0, 2]
-    client.pipeline([["SELECT", 0], ["FLUSHDB"]])
+    count = ["GEOLRU.COUNT", "visits", 1, 600_000]
+    assert client.pipeline([["SELECT", 0], count, ["FLUSHDB"], count, ["FLUSHDB"]])[3] == 1
+    assert sizes() == [0, 0, 2]
+    client("FLUSHALL")
     assert sizes() == [0, 0, 0]
 
 

@@ -138,8 +138,6 @@ class Generator:
 def with_preparation(words):
     """Returns the command behind those that keep it clear of known differences."""
     name = words[0].upper()
-    if name == b"FLUSHDB":  # In database 0, geolru-server empties all databases.
-        return [[b"SELECT", b"1"], words]
     if name == b"DBSIZE":  # Redis counts an expired key until a command or its timer meets the key.
         return [[b"EXISTS", *KEYS], words]
     return [words]
