@@ -16,10 +16,10 @@
 #include "server/commands/table.hpp"
 #include "server/config/command_line.hpp"
 #include "server/log.hpp"
-#include "server/net/http.hpp"
 #include "server/net/server.hpp"
 #include "server/node.hpp"
-#include "server/systemd.hpp"
+#include "server/ops/probes.hpp"
+#include "server/ops/systemd.hpp"
 
 namespace geolru::server {
 namespace {

@@ -38,7 +38,6 @@ server_sources = files(
   'commands/table.cpp',
   'config/environment.cpp',
   'config/settings.cpp',
-  'failover.cpp',
   'keys/draft.cpp',
   'keys/key_batches.cpp',
   'keys/keyspace.cpp',
@@ -48,11 +47,14 @@ server_sources = files(
   'log.cpp',
   'main.cpp',
   'net/connection.cpp',
-  'net/http.cpp',
   'net/server.cpp',
   'net/socket.cpp',
   'net/tls.cpp',
   'node.cpp',
+  'ops/failover.cpp',
+  'ops/probes.cpp',
+  'ops/status.cpp',
+  'ops/systemd.cpp',
   'resp/parser.cpp',
   'session/decision.cpp',
   'session/fetches.cpp',
@@ -63,8 +65,6 @@ server_sources = files(
   'session/session_batches.cpp',
   'session/steps.cpp',
   'session/stopwatch.cpp',
-  'status.cpp',
-  'systemd.cpp',
 )
 
 # The library is linked statically, so that the server is one file. tools/check-conventions keeps the server to

@@ -7,7 +7,7 @@
 #include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
 #include "server/keys/databases.hpp"
-#include "server/status.hpp"
+#include "server/ops/status.hpp"
 
 namespace geolru::server {
 namespace {

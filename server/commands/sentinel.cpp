@@ -3,7 +3,7 @@
 #include <array>
 
 #include "server/commands/table.hpp"
-#include "server/failover.hpp"
+#include "server/ops/failover.hpp"
 
 namespace geolru::server {
 namespace {

@@ -8,7 +8,7 @@
 #include <system_error>
 
 #include "server/log.hpp"
-#include "server/status.hpp"
+#include "server/ops/status.hpp"
 
 namespace geolru::server {
 namespace {

@@ -12,12 +12,12 @@
 #include <unordered_map>
 #include <vector>
 
-#include "server/failover.hpp"
 #include "server/net/connection.hpp"
-#include "server/net/http.hpp"
 #include "server/net/socket.hpp"
 #include "server/net/tls.hpp"
 #include "server/node.hpp"
+#include "server/ops/failover.hpp"
+#include "server/ops/probes.hpp"
 
 namespace geolru::server {
 

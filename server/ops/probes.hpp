@@ -1,4 +1,4 @@
-// server/net/http.hpp – serves /metrics, /healthz, /readyz and /status on a thread of its own. Thread-safe.
+// server/ops/probes.hpp – serves /metrics, /healthz, /readyz and /status on a thread of its own. Thread-safe.
 #pragma once
 
 #include <atomic>

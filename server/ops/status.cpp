@@ -1,4 +1,4 @@
-#include "server/status.hpp"
+#include "server/ops/status.hpp"
 
 #include <unistd.h>
 

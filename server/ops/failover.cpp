@@ -1,4 +1,4 @@
-#include "server/failover.hpp"
+#include "server/ops/failover.hpp"
 
 #include <algorithm>
 #include <utility>

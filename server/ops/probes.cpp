@@ -1,4 +1,4 @@
-#include "server/net/http.hpp"
+#include "server/ops/probes.hpp"
 
 #include <microhttpd.h>
 #include <sys/socket.h>
@@ -10,7 +10,7 @@
 #include <geolru/metrics.hpp>
 
 #include "server/log.hpp"
-#include "server/status.hpp"
+#include "server/ops/status.hpp"
 
 namespace geolru::server {
 namespace {

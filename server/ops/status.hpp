@@ -1,4 +1,4 @@
-// server/status.hpp – describes the cluster in plain text, from what this node already knows. Thread-safe.
+// server/ops/status.hpp – describes the cluster in plain text, from what this node already knows. Thread-safe.
 #pragma once
 
 #include <optional>

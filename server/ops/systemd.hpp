@@ -1,9 +1,9 @@
-// server/systemd.hpp – tells systemd how the start and the stop are going, by the protocol of sd_notify(3).
+// server/ops/systemd.hpp – tells systemd how the start and the stop are going, by the protocol of sd_notify(3).
 #pragma once
 
 #include <thread>
 
-#include "server/net/http.hpp"
+#include "server/ops/probes.hpp"
 
 namespace geolru::server {
 

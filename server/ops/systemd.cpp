@@ -1,4 +1,4 @@
-#include "server/systemd.hpp"
+#include "server/ops/systemd.hpp"
 
 #include <sys/socket.h>
 #include <sys/un.h>

@@ -1,4 +1,4 @@
-// server/failover.hpp – tells Sentinel's clients to use this server when a neighbour has gone. Loop-bound.
+// server/ops/failover.hpp – tells Sentinel's clients to use this server when a neighbour has gone. Loop-bound.
 #pragma once
 
 #include <chrono>
