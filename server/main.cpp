@@ -13,13 +13,13 @@
 
 #include <geolru/version.hpp>
 
+#include "server/base/log.hpp"
 #include "server/commands/table.hpp"
 #include "server/config/command_line.hpp"
-#include "server/log.hpp"
-#include "server/net/server.hpp"
-#include "server/node.hpp"
+#include "server/loop/server.hpp"
 #include "server/ops/probes.hpp"
 #include "server/ops/systemd.hpp"
+#include "server/session/node.hpp"
 
 namespace geolru::server {
 namespace {

@@ -7,10 +7,10 @@
 #include <stop_token>
 #include <unordered_map>
 
+#include "server/keys/client.hpp"
+#include "server/net/transport.hpp"
 #include "server/resp/buffer.hpp"
 #include "server/resp/reply.hpp"
-#include "server/session/client.hpp"
-#include "server/session/transport.hpp"
 
 namespace geolru::server {
 

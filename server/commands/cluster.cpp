@@ -4,9 +4,9 @@
 #include <charconv>
 #include <set>
 
+#include "server/base/databases.hpp"
 #include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
-#include "server/keys/databases.hpp"
 #include "server/ops/status.hpp"
 
 namespace geolru::server {

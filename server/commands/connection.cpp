@@ -4,9 +4,9 @@
 
 #include <array>
 
+#include "server/base/databases.hpp"
 #include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
-#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

@@ -9,9 +9,9 @@
 
 #include <geolru/version.hpp>
 
+#include "server/base/databases.hpp"
 #include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
-#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <array>
 
+#include "server/base/databases.hpp"
 #include "server/commands/table.hpp"
-#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

@@ -3,9 +3,9 @@
 #include <array>
 #include <set>
 
+#include "server/base/databases.hpp"
 #include "server/commands/scan_options.hpp"
 #include "server/commands/table.hpp"
-#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

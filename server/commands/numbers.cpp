@@ -8,7 +8,7 @@
 #include <cstdlib>
 #include <optional>
 
-#include "server/error.hpp"
+#include "server/base/error.hpp"
 #include "server/resp/words.hpp"
 
 namespace geolru::server {

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "server/base/databases.hpp"
 #include "server/commands/table.hpp"
-#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "server/base/databases.hpp"
 #include "server/commands/numbers.hpp"
-#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

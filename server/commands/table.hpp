@@ -10,8 +10,8 @@
 
 #include "server/commands/caller.hpp"
 #include "server/keys/drafts.hpp"
-#include "server/node.hpp"
 #include "server/resp/words.hpp"
+#include "server/session/node.hpp"
 
 namespace geolru::server {
 

@@ -15,9 +15,9 @@
 
 #include <geolru/version.hpp>
 
+#include "server/base/log.hpp"
 #include "server/config/environment.hpp"
 #include "server/config/setting_names.hpp"
-#include "server/log.hpp"
 #include "server/resp/words.hpp"
 
 namespace geolru::server {

@@ -9,8 +9,8 @@
 
 #include <geolru/config.hpp>
 
+#include "server/base/log.hpp"
 #include "server/config/setting_names.hpp"
-#include "server/log.hpp"
 #include "server/resp/words.hpp"
 
 namespace geolru::server {

@@ -12,9 +12,9 @@
 
 #include <geolru/config.hpp>
 
+#include "server/base/databases.hpp"
+#include "server/base/log.hpp"
 #include "server/config/setting_names.hpp"
-#include "server/keys/databases.hpp"
-#include "server/log.hpp"
 #include "server/net/socket.hpp"
 #include "server/resp/words.hpp"
 

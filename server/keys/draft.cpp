@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/error.hpp"
+#include "server/base/error.hpp"
 
 namespace geolru::server {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "server/base/log.hpp"
 #include "server/keys/keyspace.hpp"
-#include "server/log.hpp"
 
 namespace geolru::server {
 

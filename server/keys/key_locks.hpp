@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/session/client.hpp"
+#include "server/keys/client.hpp"
 
 namespace geolru::server {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "server/keys/databases.hpp"
-#include "server/log.hpp"
+#include "server/base/databases.hpp"
+#include "server/base/log.hpp"
 
 namespace geolru::server {
 

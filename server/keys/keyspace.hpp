@@ -11,9 +11,9 @@
 #include <geolru/cache.hpp>
 
 #include "server/config/settings.hpp"
+#include "server/keys/client.hpp"
 #include "server/keys/draft.hpp"
 #include "server/keys/tracking.hpp"
-#include "server/session/client.hpp"
 
 namespace geolru::server {
 

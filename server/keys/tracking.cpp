@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/keys/databases.hpp"
+#include "server/base/databases.hpp"
 
 namespace geolru::server {
 namespace {

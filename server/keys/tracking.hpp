@@ -14,8 +14,8 @@
 
 #include <geolru/cache.hpp>
 
-#include "server/mailbox.hpp"
-#include "server/session/client.hpp"
+#include "server/base/mailbox.hpp"
+#include "server/keys/client.hpp"
 
 namespace geolru::server {
 

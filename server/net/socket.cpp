@@ -17,7 +17,7 @@
 #include <stdexcept>
 #include <system_error>
 
-#include "server/log.hpp"
+#include "server/base/log.hpp"
 #include "server/resp/words.hpp"
 
 namespace geolru::server {

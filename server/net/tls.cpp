@@ -8,7 +8,7 @@
 #include <memory>
 #include <stdexcept>
 
-#include "server/log.hpp"
+#include "server/base/log.hpp"
 #include "server/resp/parser.hpp"
 
 namespace geolru::server {

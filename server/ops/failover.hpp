@@ -7,7 +7,7 @@
 #include <string>
 
 #include "server/config/settings.hpp"
-#include "server/session/transport.hpp"
+#include "server/net/transport.hpp"
 
 namespace geolru::server {
 

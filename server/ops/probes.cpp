@@ -9,7 +9,7 @@
 
 #include <geolru/metrics.hpp>
 
-#include "server/log.hpp"
+#include "server/base/log.hpp"
 #include "server/ops/status.hpp"
 
 namespace geolru::server {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "server/net/socket.hpp"
-#include "server/node.hpp"
+#include "server/session/node.hpp"
 
 struct MHD_Daemon;
 

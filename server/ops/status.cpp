@@ -11,8 +11,8 @@
 
 #include <geolru/config.hpp>
 
-#include "server/keys/databases.hpp"
-#include "server/log.hpp"
+#include "server/base/databases.hpp"
+#include "server/base/log.hpp"
 
 namespace geolru::server {
 namespace {

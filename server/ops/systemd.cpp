@@ -6,7 +6,7 @@
 #include <condition_variable>
 #include <cstdlib>
 
-#include "server/log.hpp"
+#include "server/base/log.hpp"
 
 namespace geolru::server {
 namespace {

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/error.hpp"
+#include "server/base/error.hpp"
 #include "server/resp/reply.hpp"
 #include "server/script/budget.hpp"
 

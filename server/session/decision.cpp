@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/error.hpp"
+#include "server/base/error.hpp"
 
 namespace geolru::server {
 namespace {

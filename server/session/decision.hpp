@@ -10,10 +10,10 @@
 
 #include <geolru/atomic.hpp>
 
+#include "server/keys/client.hpp"
 #include "server/keys/draft.hpp"
-#include "server/node.hpp"
-#include "server/session/client.hpp"
 #include "server/session/fetches.hpp"
+#include "server/session/node.hpp"
 #include "server/session/waits.hpp"
 
 namespace geolru::server {

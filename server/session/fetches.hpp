@@ -15,7 +15,7 @@
 
 #include <geolru/cache.hpp>
 
-#include "server/node.hpp"
+#include "server/session/node.hpp"
 #include "server/session/pipeline.hpp"
 #include "server/session/waits.hpp"
 

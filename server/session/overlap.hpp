@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "server/keys/client.hpp"
 #include "server/keys/drafts.hpp"
-#include "server/session/client.hpp"
 #include "server/session/waits.hpp"
 
 namespace geolru::server {

@@ -5,8 +5,8 @@
 #include <set>
 #include <utility>
 
+#include "server/base/databases.hpp"
 #include "server/commands/table.hpp"
-#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

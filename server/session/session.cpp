@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <limits>
 
+#include "server/base/databases.hpp"
 #include "server/commands/table.hpp"
-#include "server/keys/databases.hpp"
 #include "server/resp/words.hpp"
 
 namespace geolru::server {

@@ -10,12 +10,12 @@
 #include <unordered_map>
 
 #include "server/commands/caller.hpp"
-#include "server/node.hpp"
 #include "server/resp/buffer.hpp"
 #include "server/resp/parser.hpp"
 #include "server/resp/reply.hpp"
 #include "server/session/decision.hpp"
 #include "server/session/fetches.hpp"
+#include "server/session/node.hpp"
 #include "server/session/overlap.hpp"
 #include "server/session/replies.hpp"
 #include "server/session/steps.hpp"

@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "server/node.hpp"
-#include "server/session/client.hpp"
-#include "server/session/transport.hpp"
+#include "server/keys/client.hpp"
+#include "server/net/transport.hpp"
+#include "server/session/node.hpp"
 
 namespace geolru::server {
 

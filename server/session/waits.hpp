@@ -4,8 +4,8 @@
 
 #include <utility>
 
-#include "server/node.hpp"
-#include "server/session/transport.hpp"
+#include "server/net/transport.hpp"
+#include "server/session/node.hpp"
 
 namespace geolru::server {
 

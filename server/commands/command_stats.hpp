@@ -1,4 +1,4 @@
-// server/command_stats.hpp – the counts and times of commands, the codes of errors, and the slow log.
+// server/commands/command_stats.hpp – the counts and times of commands, the codes of errors, and the slow log.
 // Loop-bound.
 #pragma once
 

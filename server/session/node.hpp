@@ -1,4 +1,4 @@
-// server/node.hpp – the cache, and the state that all sessions share. Loop-bound, except where noted.
+// server/session/node.hpp – the cache, and the state that all sessions share. Loop-bound, except where noted.
 #pragma once
 
 #include <atomic>
@@ -13,7 +13,9 @@
 
 #include <geolru/cache.hpp>
 
-#include "server/command_stats.hpp"
+#include "server/base/log.hpp"
+#include "server/base/mailbox.hpp"
+#include "server/commands/command_stats.hpp"
 #include "server/config/settings.hpp"
 #include "server/keys/hash_rewrites.hpp"
 #include "server/keys/key_batches.hpp"
@@ -21,8 +23,6 @@
 #include "server/keys/keyspace.hpp"
 #include "server/keys/scans.hpp"
 #include "server/keys/tracking.hpp"
-#include "server/log.hpp"
-#include "server/mailbox.hpp"
 #include "server/resp/parser.hpp"
 #include "server/script/interpreter.hpp"
 

@@ -1,4 +1,4 @@
-#include "server/net/server.hpp"
+#include "server/loop/server.hpp"
 
 #include <sys/socket.h>
 #include <unistd.h>
@@ -7,7 +7,7 @@
 #include <csignal>
 #include <system_error>
 
-#include "server/log.hpp"
+#include "server/base/log.hpp"
 #include "server/ops/status.hpp"
 
 namespace geolru::server {

@@ -1,4 +1,4 @@
-// server/net/server.hpp – the event loop: listeners, connections and signals. Loop-bound.
+// server/loop/server.hpp – the event loop: listeners, connections and signals. Loop-bound.
 #pragma once
 
 #include <uv.h>
@@ -12,12 +12,12 @@
 #include <unordered_map>
 #include <vector>
 
-#include "server/net/connection.hpp"
+#include "server/loop/connection.hpp"
 #include "server/net/socket.hpp"
 #include "server/net/tls.hpp"
-#include "server/node.hpp"
 #include "server/ops/failover.hpp"
 #include "server/ops/probes.hpp"
+#include "server/session/node.hpp"
 
 namespace geolru::server {
 

@@ -1,4 +1,4 @@
-// server/net/connection.hpp – moves one client's bytes between its socket and its session, within the limits.
+// server/loop/connection.hpp – moves one client's bytes between its socket and its session, within the limits.
 // Loop-bound.
 #pragma once
 

@@ -1,11 +1,11 @@
-#include "server/net/connection.hpp"
+#include "server/loop/connection.hpp"
 
 #include <sys/socket.h>
 
 #include <algorithm>
 
-#include "server/log.hpp"
-#include "server/net/server.hpp"
+#include "server/base/log.hpp"
+#include "server/loop/server.hpp"
 #include "server/net/socket.hpp"
 
 namespace geolru::server {

@@ -1,4 +1,4 @@
-// server/log.hpp – the server's log, on standard error. The functions are thread-safe.
+// server/base/log.hpp – the server's log, on standard error. The functions are thread-safe.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// server/keys/databases.hpp – maps Redis' numbered databases to the cache's single key space. Thread-safe.
+// server/base/databases.hpp – maps Redis' numbered databases to the cache's single key space. Thread-safe.
 //
 // Database 0 is the key space itself. A key of another database is stored behind a reserved prefix, and
 // carries its database's tag, so that FLUSHDB is one `erase_tag`. The cache counts every other entry as having

@@ -1,4 +1,4 @@
-#include "server/command_stats.hpp"
+#include "server/commands/command_stats.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "server/node.hpp"
+#include "server/session/node.hpp"
 
 #include <algorithm>
 

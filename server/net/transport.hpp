@@ -1,4 +1,4 @@
-// server/session/transport.hpp – the interface through which a session uses its client's connection. Use it
+// server/net/transport.hpp – the interface through which a session uses its client's connection. Use it
 // only on the event loop's thread.
 #pragma once
 

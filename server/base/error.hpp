@@ -1,4 +1,4 @@
-// server/error.hpp – the errors that end a command. Thread-safe.
+// server/base/error.hpp – the errors that end a command. Thread-safe.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// server/session/client.hpp – what the server knows about one client. Plain values.
+// server/keys/client.hpp – what the server knows about one client. Plain values.
 #pragma once
 
 #include <chrono>
@@ -9,7 +9,7 @@
 
 #include <geolru/cache.hpp>
 
-#include "server/error.hpp"
+#include "server/base/error.hpp"
 #include "server/keys/seen_keys.hpp"
 #include "server/keys/write_set.hpp"
 #include "server/resp/reply.hpp"

@@ -1,4 +1,4 @@
-// server/mailbox.hpp – passes tasks from other threads to the event loop. Thread-safe, except for the
+// server/base/mailbox.hpp – passes tasks from other threads to the event loop. Thread-safe, except for the
 // loop's own tasks.
 #pragma once
 
