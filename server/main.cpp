@@ -44,7 +44,7 @@ void block_only(std::initializer_list<int> numbers) {
 
 void serve_until_signal(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsContext> tls) {
   Server server{node, sockets, probes, std::move(tls)};
-  probes.note_started(node);
+  probes.note_started({node.cache, node.settings.cache, node.metrics});
   log(LogLevel::info,
       "version " GEOLRU_VERSION " is serving in region " + in_quotes(node.settings.cache.region));
   block_only({});

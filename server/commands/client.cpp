@@ -23,10 +23,10 @@ std::string client_flags(const Caller& caller) {
 bool is_connected(const Caller& caller) { return caller.transport().info().descriptor >= 0; }
 
 /// Returns a line of CLIENT LIST. It has the fields that clients parse, also where they are always zero.
-std::string describe_client(const Node& node, const Caller& caller) {
+std::string describe_client(const Services& server, const Caller& caller) {
   const Client& client = caller.client;
   const Transport::Info link = caller.transport().info();
-  const auto seconds_since = [&](Ms then) { return (node.now - then) / std::chrono::seconds{1}; };
+  const auto seconds_since = [&](Ms then) { return (server.now - then) / std::chrono::seconds{1}; };
   std::ostringstream line;
   line << "id=" << client.id << " addr=" << link.peer << " laddr=" << link.local << " fd=" << link.descriptor
        << " name=" << client.name << " age=" << seconds_since(client.connected_at)
@@ -54,18 +54,18 @@ void client_list(Call& call) {
     for (const std::string_view word : words.subspan(3))
       ids.push_back(static_cast<ClientId>(checked_integer(word, "ERR Invalid client ID")));
     std::ranges::sort(ids);
-    for (const Caller* caller : call.node.callers())
+    for (const Caller* caller : call.server.clients.callers())
       if (std::ranges::binary_search(ids, caller->client.id) && is_connected(*caller))
-        lines += describe_client(call.node, *caller);
+        lines += describe_client(call.server, *caller);
     return call.reply.text(lines);
   }
   if (words.size() != 2 && !(words.size() == 4 && is_word(words[2], "type")))
     throw CommandError{syntax_error};
   const std::string kind = words.size() == 4 ? to_lower(words[3]) : "";
   if (words.size() == 2 || kind == "normal" || kind == "pubsub") {
-    for (const Caller* caller : call.node.callers())
+    for (const Caller* caller : call.server.clients.callers())
       if (is_connected(*caller) && (kind.empty() || caller->client.is_subscribed() == (kind == "pubsub")))
-        lines += describe_client(call.node, *caller);
+        lines += describe_client(call.server, *caller);
   } else if (kind != "master" && kind != "replica" && kind != "slave") {
     throw CommandError{"ERR Unknown client type '" + excerpt(words[3]) + "'"};
   }
@@ -95,7 +95,7 @@ void client_kill(Call& call) {
   if (id == 0 && address == nullptr)
     throw CommandError{"ERR syntax error; geolru-server selects clients by ID or ADDR"};
   std::size_t killed = 0;
-  for (Caller* const caller : call.node.callers()) {
+  for (Caller* const caller : call.server.clients.callers()) {
     const ClientId each = caller->client.id;
     if ((id != 0 && each != static_cast<ClientId>(id)) || (skips_caller && each == call.client.id) ||
         (address != nullptr && caller->transport().info().peer != *address) || !is_connected(*caller))
@@ -105,8 +105,8 @@ void client_kill(Call& call) {
     if (each != call.client.id) {
       caller->disconnect();
     } else {
-      call.node.mailbox.post([&node = call.node, own = call.client.id] {
-        if (Caller* const caller = node.find_caller(own)) caller->disconnect();
+      call.server.mailbox.post([&server = call.server, own = call.client.id] {
+        if (Caller* const caller = server.clients.find_caller(own)) caller->disconnect();
       });
     }
   }
@@ -164,7 +164,7 @@ TrackingRequest parse_tracking(const Call& call) {
       if (request.redirect != 0)
         throw CommandError{"ERR A client can only redirect to a single other client"};
       request.redirect = static_cast<ClientId>(call.integer(++i));
-      if (call.node.find_caller(request.redirect) == nullptr)
+      if (call.server.clients.find_caller(request.redirect) == nullptr)
         throw CommandError{"ERR The client ID you want redirect to does not exist"};
     } else {
       throw CommandError{syntax_error};
@@ -225,9 +225,9 @@ void client_tracking(Call& call) {
         "ERR RESP2 has no push messages; send HELLO 3 first, or REDIRECT to a client that subscribes to " +
         std::string{invalidation_channel}};
   const TrackingMode mode = mode_of(request, client.tracking);
-  check_prefixes(request.prefixes, call.node.tracking.prefixes_of(client.id));
+  check_prefixes(request.prefixes, call.server.tracking.prefixes_of(client.id));
   if (request.broadcast && request.prefixes.empty()) request.prefixes.emplace_back();
-  call.node.tracking.enable(client.id, std::move(request.prefixes));
+  call.server.tracking.enable(client.id, std::move(request.prefixes));
   client.tracking = mode;
   client.redirect = request.redirect;
   client.skips_own_writes = request.no_loop;
@@ -257,7 +257,7 @@ std::span<const Command> client_commands() {
       {"client", -2},
       {"client|help", 2, list_subcommands},
       {"client|id", 2, [](Call& call) { call.reply.integer(call.client.id); }},
-      {"client|info", 2, [](Call& call) { call.reply.text(describe_client(call.node, call.caller)); }},
+      {"client|info", 2, [](Call& call) { call.reply.text(describe_client(call.server, call.caller)); }},
       {"client|kill", -3, client_kill},
       {"client|list", -2, client_list},
       {"client|setname", 3, client_setname},

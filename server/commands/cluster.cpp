@@ -36,7 +36,7 @@ struct RegionWait {
   /// Maximum duration of one step, so that the wait ends soon after its client disconnects.
   static constexpr Ms step_max{1'000};
 
-  Node& node;
+  Services& server;
   Caller& caller;
   std::size_t regions = 0;
   Steady::time_point deadline, spare_deadline;
@@ -46,11 +46,11 @@ struct RegionWait {
   /// node's crash: a remote region that is out of memory may acknowledge a write and drop its value.
   [[nodiscard]] std::optional<WriteToken> write_without_spare() const {
     const auto is_neighbour = [&](const Member& member) {
-      return member.linked && !member.self && member.region == node.settings.cache.region;
+      return member.linked && !member.self && member.region == server.settings.cache.region;
     };
-    if (Steady::now() >= spare_deadline || std::ranges::none_of(node.cache.members(), is_neighbour))
+    if (Steady::now() >= spare_deadline || std::ranges::none_of(server.cache.members(), is_neighbour))
       return std::nullopt;
-    return first_lacking(node.cache, caller.client.writes, {.neighbours = 1});
+    return first_lacking(server.cache, caller.client.writes, {.neighbours = 1});
   }
 
   void step(Reply& reply, unsigned hasty_steps = 0) const {
@@ -59,17 +59,17 @@ struct RegionWait {
     constexpr unsigned hasty_steps_max = 200;
     const WriteSet& writes = caller.client.writes;
     const std::optional<WriteToken> unsafe = write_without_spare();
-    const std::size_t reached = regions_with(node.cache, writes, node.settings.cache.region);
+    const std::size_t reached = regions_with(server.cache, writes, server.settings.cache.region);
     const Steady::time_point now = Steady::now();
     if (now >= deadline || caller.has_input_ended() || (reached >= regions && !unsafe) ||
         hasty_steps == hasty_steps_max)
       return reply.integer(reached);
     const WaitFor wanted = unsafe ? WaitFor{.neighbours = 1} : WaitFor{.regions = regions};
     const WriteToken write =
-        unsafe ? *unsafe : first_lacking(node.cache, writes, wanted).value_or(WriteToken{});
+        unsafe ? *unsafe : first_lacking(server.cache, writes, wanted).value_or(WriteToken{});
     const Ms timeout = std::min(std::chrono::ceil<Ms>((unsafe ? spare_deadline : deadline) - now), step_max);
     caller.reply_later<bool>(
-        [&](auto done) { node.cache.wait_async(write, wanted, timeout, std::move(done)); },
+        [&](auto done) { server.cache.wait_async(write, wanted, timeout, std::move(done)); },
         [*this, now, hasty_steps](bool, Reply& late) {
           step(late, Steady::now() - now < step_max / 2 ? hasty_steps + 1 : 0);
         },
@@ -88,19 +88,19 @@ void wait_for_regions(Call& call) {
   Ms timeout = given == Ms::zero() ? forever : std::min(given, forever);
   if (wanted == 0 || call.caller.is_executing_transaction()) timeout = Ms::zero();
   const Steady::time_point now = Steady::now();
-  const Ms spare_timeout = std::min(timeout, call.node.settings.cache.fetch_timeout);
-  RegionWait{call.node, call.caller, wanted, now + timeout, now + spare_timeout}.step(call.reply);
+  const Ms spare_timeout = std::min(timeout, call.server.settings.cache.fetch_timeout);
+  RegionWait{call.server, call.caller, wanted, now + timeout, now + spare_timeout}.step(call.reply);
 }
 
 /// Only this command has the workers' URL, because the HTTP port has no password.
 void report_status(Call& call) {
-  const Options& options = call.node.settings.cache;
-  const std::optional<std::string> url = worker_url(call.node.cache, options);
-  call.reply.text(status_text(call.node.cache, options) + (url ? "\nWorkers use " + *url + '\n' : ""));
+  const Options& options = call.server.settings.cache;
+  const std::optional<std::string> url = worker_url(call.server.cache, options);
+  call.reply.text(status_text(call.server.cache, options) + (url ? "\nWorkers use " + *url + '\n' : ""));
 }
 
 void list_members(Call& call) {
-  std::vector<Member> members = call.node.cache.members();
+  std::vector<Member> members = call.server.cache.members();
   std::ranges::sort(members, {}, [](const Member& member) { return std::tie(member.region, member.name); });
   Reply& reply = call.reply;
   reply.array(members.size());
@@ -120,7 +120,7 @@ void list_members(Call& call) {
 }
 
 void report_staleness(Call& call) {
-  const std::vector<Staleness> regions = call.node.cache.staleness();
+  const std::vector<Staleness> regions = call.server.cache.staleness();
   call.reply.array(regions.size());
   for (const Staleness& each : regions) {
     call.reply.map(3);
@@ -131,7 +131,7 @@ void report_staleness(Call& call) {
 }
 
 void report_health(Call& call) {
-  const Health health = call.node.cache.health();
+  const Health health = call.server.cache.health();
   Reply& reply = call.reply;
   reply.map(4);
   reply.field("ready").boolean(health.ready);
@@ -146,7 +146,7 @@ void report_health(Call& call) {
 }
 
 void report_usage(Call& call) {
-  const Usage usage = call.node.cache.usage();
+  const Usage usage = call.server.cache.usage();
   Reply& reply = call.reply;
   const auto add_number = [&](std::string_view name, double number) {
     std::array<char, 32> digits{};
@@ -184,10 +184,10 @@ void report_usage(Call& call) {
 void count_in_window(Call& call) {
   const std::int64_t amount = call.integer(2);
   const Ms window{call.integer(3)};
-  if (window <= Ms::zero() || window > call.node.settings.cache.max_ttl)
+  if (window <= Ms::zero() || window > call.server.settings.cache.max_ttl)
     throw CommandError{"ERR the window must be from 1 to " +
-                       std::to_string(call.node.settings.cache.max_ttl.count()) + " ms (max_ttl)"};
-  AtomicOptions options = call.node.keyspace.atomic_options();
+                       std::to_string(call.server.settings.cache.max_ttl.count()) + " ms (max_ttl)"};
+  AtomicOptions options = call.server.keyspace.atomic_options();
   options.has_fetched = false;
   using Counted = std::pair<std::optional<std::int64_t>, Decided>;
   call.caller.reply_later<Counted>(
@@ -195,9 +195,9 @@ void count_in_window(Call& call) {
         auto report = [then = std::move(done)](std::optional<std::int64_t> sum, const Decided& decided) {
           then({sum, decided});
         };
-        call.node.cache.count_checked_async(call.arguments[1], amount, window, std::move(report), options);
+        call.server.cache.count_checked_async(call.arguments[1], amount, window, std::move(report), options);
       },
-      [&keyspace = call.node.keyspace, &client = call.client](const Counted& counted, Reply& reply) {
+      [&keyspace = call.server.keyspace, &client = call.client](const Counted& counted, Reply& reply) {
         const auto& [sum, decided] = counted;
         // The reply need not wait for neighbours to apply the write: they read the counter from its decider.
         if (decided.token != WriteToken{}) keyspace.note_token(client, decided.token, true);
@@ -210,7 +210,7 @@ void count_in_window(Call& call) {
 void erase_tag(Call& call) {
   if (call.arguments[1].starts_with(reserved_tag_prefix))
     throw CommandError{R"(ERR tags that begin with "geolru:db" mark the keys of a database; use FLUSHDB)"};
-  call.node.keyspace.erase_tag(call.client, call.arguments[1]);
+  call.server.keyspace.erase_tag(call.client, call.arguments[1]);
   call.reply.ok();
 }
 
@@ -219,8 +219,8 @@ void erase_tag(Call& call) {
 std::span<const Command> cluster_commands() {
   static constexpr auto commands = std::to_array<Command>({
       {"wait", 3, wait_for_regions},
-      {"geolru.why", 2, [](Call& call) { call.reply.text(to_string(call.node.cache.why(call.keys[0]))); }, 0,
-       one_key},
+      {"geolru.why", 2, [](Call& call) { call.reply.text(to_string(call.server.cache.why(call.keys[0]))); },
+       0, one_key},
       {"geolru.status", 1, report_status},
       {"geolru.members", 1, list_members},
       {"geolru.staleness", 1, report_staleness},

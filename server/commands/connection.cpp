@@ -23,10 +23,10 @@ bool is_same_secret(std::string_view a, std::string_view b) {
 }
 
 void authenticate(Call& call, std::string_view user, std::string_view password) {
-  const std::string &expected = call.node.settings.password, &other = call.node.settings.other_password;
+  const std::string &expected = call.server.settings.password, &other = call.server.settings.other_password;
   const bool is_other = !other.empty() && is_same_secret(password, other);
   if (user != "default" || !(expected.empty() || is_same_secret(password, expected) || is_other)) {
-    call.node.metrics.authentication_failures.add();
+    call.server.metrics.authentication_failures.add();
     throw CommandError{"WRONGPASS invalid username-password pair or user is disabled."};
   }
   call.client.is_authenticated = true;
@@ -35,7 +35,7 @@ void authenticate(Call& call, std::string_view user, std::string_view password) 
 void auth(Call& call) {
   const Arguments words = call.arguments;
   if (words.size() > 3) throw CommandError{syntax_error};
-  if (words.size() == 2 && call.node.settings.password.empty())
+  if (words.size() == 2 && call.server.settings.password.empty())
     throw CommandError{
         "ERR AUTH <password> called without any password configured for the default user. Are you sure your "
         "configuration is correct?"};
@@ -110,7 +110,7 @@ void reset(Call& call) {
   call.client.patterns.clear();
   call.client.database = 0;
   call.client.name.clear();
-  call.client.is_authenticated = call.node.settings.password.empty();
+  call.client.is_authenticated = call.server.settings.password.empty();
   call.reply.status("RESET");
 }
 

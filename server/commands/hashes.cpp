@@ -22,7 +22,7 @@ std::optional<std::string_view> named_field(Call& call) {
 void store_fields(Call& call, const Fields& fields) {
   std::string encoded = fields.encode();
   if (call.draft().exists())
-    call.node.hash_rewrites.add(call.node.keyspace, call.keys[0], encoded.size(), call.node.now);
+    call.server.hash_rewrites.add(call.server.keyspace, call.keys[0], encoded.size(), call.server.now);
   encoded.empty() ? call.draft().erase(true) : call.draft().amend(Type::hash, std::move(encoded));
 }
 
@@ -99,7 +99,7 @@ void hmget(Call& call) {
   std::size_t bytes = 0;
   for (const std::string_view name : call.arguments.subspan(2)) {
     const std::optional<std::string_view> content = fields.get(name);
-    if (bytes > call.node.settings.max_buffer_bytes)
+    if (bytes > call.server.settings.max_buffer_bytes)
       throw CommandError{"ERR the reply would exceed max_buffer_bytes; ask for fewer fields at a time"};
     bytes += content.value_or("").size();
     content ? call.reply.bulk(*content) : call.reply.null();
@@ -142,7 +142,7 @@ void hrandfield(Call& call) {
   if (words.size() > 3 && !has_contents) throw CommandError{syntax_error};
   if (count < -repetitions_max) throw CommandError{"ERR value is out of range"};
   std::vector<Fields::Field> fields = read_fields(call).all();
-  std::ranges::shuffle(fields, call.node.random);
+  std::ranges::shuffle(fields, call.server.random);
   if (words.size() == 2) return fields.empty() ? call.reply.null() : call.reply.bulk(fields[0].name);
 
   const auto wanted = static_cast<std::size_t>(std::abs(count));
@@ -151,9 +151,9 @@ void hrandfield(Call& call) {
   const std::size_t size_before = call.out.size();
   call.reply.array(has_contents && !has_pairs ? 2 * size : size);
   for (std::size_t i = 0; i < size; ++i) {
-    if (call.out.size() - size_before > call.node.settings.max_buffer_bytes)
+    if (call.out.size() - size_before > call.server.settings.max_buffer_bytes)
       throw CommandError{"ERR the reply would exceed max_buffer_bytes; ask for fewer fields at a time"};
-    const Fields::Field& field = fields[count < 0 ? call.node.random() % fields.size() : i];
+    const Fields::Field& field = fields[count < 0 ? call.server.random() % fields.size() : i];
     if (has_pairs) call.reply.array(2);
     call.reply.bulk(field.name);
     if (has_contents) call.reply.bulk(*field.content);

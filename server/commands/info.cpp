@@ -45,10 +45,10 @@ class InfoText {
 };
 
 /// Describes the first copy in Redis' fields. Its size is known only at the end, so the total is an estimate.
-void add_loading(InfoText& info, const Node& node, const Stats& stats) {
+void add_loading(InfoText& info, const Services& server, const Stats& stats) {
   constexpr std::chrono::seconds second{1};
   const auto percent = static_cast<std::int64_t>(stats.copy_percent);
-  const auto elapsed = std::chrono::steady_clock::now() - node.constructed_at;
+  const auto elapsed = std::chrono::steady_clock::now() - server.constructed_at;
   info.field("loading_start_time", (unix_time() - elapsed) / second);
   info.field("loading_total_bytes", percent == 0 ? stats.bytes : stats.bytes * 100 / stats.copy_percent);
   info.field("loading_loaded_bytes", stats.bytes);
@@ -56,7 +56,7 @@ void add_loading(InfoText& info, const Node& node, const Stats& stats) {
   info.field("loading_eta_seconds", percent == 0 ? 1 : elapsed * (100 - percent) / percent / second);
 }
 
-void add_process(InfoText& info, const Node& node, const Stats& stats) {
+void add_process(InfoText& info, const Services& server, const Stats& stats) {
   if (info.section("Server")) {
     info.field("redis_version", redis_version);
     info.field("server_name", "geolru");
@@ -64,42 +64,42 @@ void add_process(InfoText& info, const Node& node, const Stats& stats) {
     info.field("redis_mode", "standalone");
     info.field("process_id", getpid());
     info.field("run_id", stats.origin);
-    info.field("tcp_port", node.settings.port.value_or(0));
-    info.field("uptime_in_seconds", (unix_time() - node.started_at) / std::chrono::seconds{1});
+    info.field("tcp_port", server.settings.port.value_or(0));
+    info.field("uptime_in_seconds", (unix_time() - server.started_at) / std::chrono::seconds{1});
   }
   if (info.section("Clients")) {
-    info.field("connected_clients", node.sessions.size());
-    info.field("maxclients", node.settings.max_clients);
-    info.field("blocked_clients", std::ranges::count_if(node.callers(), &Caller::is_blocked));
-    info.field("tracking_clients", node.tracking.client_count());
+    info.field("connected_clients", server.metrics.clients.get());
+    info.field("maxclients", server.settings.max_clients);
+    info.field("blocked_clients", std::ranges::count_if(server.clients.callers(), &Caller::is_blocked));
+    info.field("tracking_clients", server.tracking.client_count());
   }
   if (info.section("Memory")) {
     info.field("used_memory", stats.bytes);
     info.field("allocator_resident", stats.resident_bytes);
-    info.field("number_of_cached_scripts", node.interpreter ? node.interpreter->script_count() : 0);
+    info.field("number_of_cached_scripts", server.interpreter ? server.interpreter->script_count() : 0);
     info.field("maxmemory", stats.capacity_bytes);
     info.field("maxmemory_policy", "allkeys-lru");
   }
   if (info.section("Persistence")) {
-    info.field("loading", node.metrics.loading.get());
-    if (node.is_loading()) add_loading(info, node, stats);
+    info.field("loading", server.metrics.loading.get());
+    if (server.metrics.loading.get() != 0) add_loading(info, server, stats);
     info.field("aof_enabled", 0);
   }
 }
 
-void add_activity(InfoText& info, const Node& node, const Stats& stats) {
+void add_activity(InfoText& info, const Services& server, const Stats& stats) {
   if (info.section("Stats")) {
-    info.field("total_connections_received", node.metrics.connections.get());
-    info.field("total_commands_processed", node.metrics.commands.get());
-    info.field("total_net_input_bytes", node.metrics.bytes_received.get());
-    info.field("total_net_output_bytes", node.metrics.bytes_sent.get());
-    info.field("rejected_connections", node.metrics.connections_rejected.get());
+    info.field("total_connections_received", server.metrics.connections.get());
+    info.field("total_commands_processed", server.metrics.commands.get());
+    info.field("total_net_input_bytes", server.metrics.bytes_received.get());
+    info.field("total_net_output_bytes", server.metrics.bytes_sent.get());
+    info.field("rejected_connections", server.metrics.connections_rejected.get());
     info.field("expired_keys", stats.expirations);
     info.field("evicted_keys", stats.evictions);
-    info.field("keyspace_hits", node.metrics.hits.get());
-    info.field("keyspace_misses", node.metrics.misses.get());
-    info.field("tracking_total_items", node.tracking.read_count());
-    info.field("total_error_replies", node.metrics.command_errors.get());
+    info.field("keyspace_hits", server.metrics.hits.get());
+    info.field("keyspace_misses", server.metrics.misses.get());
+    info.field("tracking_total_items", server.tracking.read_count());
+    info.field("total_error_replies", server.metrics.command_errors.get());
     info.field("geolru_remote_fetches", stats.remote_fetches);
     info.field("geolru_remote_fetches_found", stats.remote_fetches_found);
     info.field("geolru_fetch_wait_us", stats.fetch_wait_us);
@@ -108,10 +108,10 @@ void add_activity(InfoText& info, const Node& node, const Stats& stats) {
   if (info.section("Replication")) {
     info.field("role", "master");
     info.field("connected_slaves", 0);
-    info.field("geolru_region", node.settings.cache.region);
+    info.field("geolru_region", server.settings.cache.region);
     info.field("geolru_members", stats.members);
     constexpr std::array reach_names{"automatic", "region", "everywhere"};
-    info.field("geolru_reach", reach_names.at(static_cast<std::size_t>(node.settings.cache.reach)));
+    info.field("geolru_reach", reach_names.at(static_cast<std::size_t>(server.settings.cache.reach)));
   }
   if (rusage usage{}; info.section("CPU") && getrusage(RUSAGE_SELF, &usage) == 0) {
     const auto seconds = [](timeval t) {
@@ -152,7 +152,7 @@ void slowlog_get(Call& call) {
   constexpr const char* bad_count = "ERR count should be greater than or equal to -1";
   const std::int64_t wanted = call.arguments.size() == 3 ? checked_integer(call.arguments[2], bad_count) : 10;
   if (wanted < -1) throw CommandError{bad_count};
-  const std::deque<SlowCommand>& log = call.node.command_stats.slow_commands;
+  const std::deque<SlowCommand>& log = call.server.command_stats.slow_commands;
   const std::size_t count = std::min(static_cast<std::size_t>(wanted), log.size());
   call.reply.array(count);
   for (std::size_t i = 0; i < count; ++i) {
@@ -167,16 +167,16 @@ void slowlog_get(Call& call) {
 }
 
 void slowlog_reset(Call& call) {
-  call.node.command_stats.slow_commands.clear();
+  call.server.command_stats.slow_commands.clear();
   call.reply.ok();
 }
 
 void server_info(Call& call) {
   InfoText info{call.arguments.subspan(1)};
-  const Stats stats = call.node.cache.stats();
-  add_process(info, call.node, stats);
-  add_activity(info, call.node, stats);
-  add_commands(info, call.node.command_stats);
+  const Stats stats = call.server.cache.stats();
+  add_process(info, call.server, stats);
+  add_activity(info, call.server, stats);
+  add_commands(info, call.server.command_stats);
   call.reply.text(info.text());
 }
 
@@ -194,7 +194,7 @@ void server_time(Call& call) {
 
 /// Answers with the parameters of Redis that have a counterpart here. It never reveals a secret.
 void config_get(Call& call) {
-  const Settings& settings = call.node.settings;
+  const Settings& settings = call.server.settings;
   std::vector<std::pair<std::string_view, std::string>> parameters{
       {"appendonly", "no"},
       {"cluster-enabled", "no"},
@@ -298,7 +298,7 @@ std::span<const Command> info_commands() {
       {"slowlog|get", -2, slowlog_get},
       {"slowlog|help", 2, list_subcommands},
       {"slowlog|len", 2,
-       [](Call& call) { call.reply.integer(call.node.command_stats.slow_commands.size()); }},
+       [](Call& call) { call.reply.integer(call.server.command_stats.slow_commands.size()); }},
       {"slowlog|reset", 2, slowlog_reset},
       {"config", -2},
       {"config|get", -3, config_get},

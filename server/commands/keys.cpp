@@ -18,7 +18,7 @@ void del(Call& call) {
   for (std::size_t i = 0; i < call.keys.size(); ++i) {
     Draft& draft = call.draft(i);
     const bool is_untouched = draft.change() == Draft::Change::none && !draft.is_hidden() && !call.is_nested;
-    const KeyPresence presence = call.node.cache.presence(call.keys[i]);
+    const KeyPresence presence = call.server.cache.presence(call.keys[i]);
     const bool is_known = is_untouched && presence != KeyPresence::unknown;
     count += is_known ? presence != KeyPresence::absent : draft.exists();
     draft.erase();
@@ -86,7 +86,7 @@ void expire(Call& call) {
   const std::optional<Expiry> old = call.draft().expiry();
   // After `max_ttl` was lowered, no new TTL is later than that of a longer entry.
   const bool is_allowed = old && conditions.allow(*old, Ms{at}) &&
-                          !(conditions.is_later && old->left > call.node.settings.cache.max_ttl);
+                          !(conditions.is_later && old->left > call.server.settings.cache.max_ttl);
   const std::optional<Ms> ends_at = From == Base::epoch ? std::optional{Ms{at}} : std::nullopt;
   if (is_allowed) call.draft().set_lifetime({Lifetime::Kind::limited, std::max(Ms{at}, now) - now, ends_at});
   call.reply.integer(is_allowed);
@@ -171,16 +171,16 @@ void flush(Call& call, std::string_view name, std::optional<unsigned> database) 
   const Arguments words = call.arguments;
   if (words.size() > 2 || (words.size() == 2 && !is_word(words[1], "sync") && !is_word(words[1], "async")))
     throw CommandError{syntax_error};
-  if (!call.node.settings.allow_flush)
+  if (!call.server.settings.allow_flush)
     throw CommandError{
         "ERR FLUSHDB and FLUSHALL are disabled (allow_flush), because they reach every region"};
-  call.node.keyspace.flush(call.client, database);
+  call.server.keyspace.flush(call.client, database);
   const Client& client = call.client;
-  call.node.flush_log.add(std::string{name} + " by client " + std::to_string(client.id) + " (" +
-                          call.caller.transport().info().peer +
-                          (client.name.empty() ? "" : ", " + in_quotes(client.name)) + ") empties " +
-                          (database ? "database " + std::to_string(*database) : "all databases") +
-                          " in every region");
+  call.server.flush_log.add(std::string{name} + " by client " + std::to_string(client.id) + " (" +
+                            call.caller.transport().info().peer +
+                            (client.name.empty() ? "" : ", " + in_quotes(client.name)) + ") empties " +
+                            (database ? "database " + std::to_string(*database) : "all databases") +
+                            " in every region");
   call.reply.ok();
 }
 

@@ -19,7 +19,7 @@ constexpr std::size_t job_step_keys = 1024;
 class KeyFilter {
  public:
   KeyFilter(const Call& call, std::string_view pattern, std::optional<std::string_view> type = std::nullopt)
-      : cache_{call.node.cache},
+      : cache_{call.server.cache},
         is_database_zero_{call.client.database == 0},
         wants_strings_{!type || is_word(*type, "string")},
         wants_hashes_{!type || is_word(*type, "hash")},
@@ -67,7 +67,7 @@ class KeyFilter {
 
 void keys(Call& call) {
   const KeyFilter filter{call, call.arguments[1]};
-  const std::size_t bytes_max = call.node.settings.max_buffer_bytes;
+  const std::size_t bytes_max = call.server.settings.max_buffer_bytes;
   call.caller.start_job([filter, bytes_max](const std::stop_token& stop, Reply& reply) {
     constexpr std::size_t framing_bytes = 10;
     std::set<std::string> names;
@@ -93,7 +93,7 @@ void dbsize(Call& call) {
 /// Picks one of the keys that follow a random position of a scan.
 void randomkey(Call& call) {
   const KeyFilter filter{call, "*"};
-  call.caller.start_job([filter, chance = call.node.random()](const std::stop_token& stop, Reply& reply) {
+  call.caller.start_job([filter, chance = call.server.random()](const std::stop_token& stop, Reply& reply) {
     Names names;
     // Positions are below 2^53, but a small cache uses only the lower ones.
     for (const std::uint64_t start :
@@ -110,8 +110,8 @@ void scan(Call& call) {
   const std::uint64_t cursor = parse_cursor(call.arguments[1]);
   const ScanOptions options = parse_scan_options(call, 2);
   if (!options.has_values) throw CommandError{syntax_error};
-  const ScanState begun = call.node.scans.resume(cursor);
-  auto step = [&scans = call.node.scans, filter = KeyFilter{call, options.pattern, options.type}, begun,
+  const ScanState begun = call.server.scans.resume(cursor);
+  auto step = [&scans = call.server.scans, filter = KeyFilter{call, options.pattern, options.type}, begun,
                cursor, count = std::min(options.count, count_max)](const std::stop_token&, Reply& reply) {
     ScanState state = begun;
     const Names names = filter.step(state, count);

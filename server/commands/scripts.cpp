@@ -11,13 +11,13 @@ namespace geolru::server {
 namespace {
 
 Interpreter& interpreter_of(Call& call) {
-  const Settings& settings = call.node.settings;
+  const Settings& settings = call.server.settings;
   if (!settings.allow_scripts) throw CommandError{"ERR scripts are disabled (allow_scripts)"};
-  if (!call.node.interpreter)
-    call.node.interpreter.emplace(ScriptLimits{.memory_bytes = settings.max_script_bytes,
-                                               .time = settings.script_timeout,
-                                               .reply_bytes = settings.max_buffer_bytes});
-  return *call.node.interpreter;
+  if (!call.server.interpreter)
+    call.server.interpreter.emplace(ScriptLimits{.memory_bytes = settings.max_script_bytes,
+                                                 .time = settings.script_timeout,
+                                                 .reply_bytes = settings.max_buffer_bytes});
+  return *call.server.interpreter;
 }
 
 /// Runs the commands of one run of a script.
@@ -31,8 +31,9 @@ class ScriptCommands {
       const Command& command = allowed_command(words);
       command.keys.for_each(words, [&](std::string_view key) { add_key(command, key); });
       const std::vector<std::string_view> keys{keys_.begin(), keys_.end()};
-      Call call{script_.node, script_.caller,        script_.client, command, words, keys, script_.drafts,
-                out,          {out, Protocol::resp2}};
+      Call call{
+          script_.server,        script_.caller, script_.client, command, words, keys, script_.drafts, out,
+          {out, Protocol::resp2}};
       call.is_nested = true;
       command.handler(call);
       for (const std::string_view key : keys) script_.drafts.note_use(key);
@@ -40,7 +41,7 @@ class ScriptCommands {
       out.truncate(0);
       Reply{out, Protocol::resp2}.error(problem.what());
     }
-    if (script_.drafts.bytes() > script_.node.settings.max_script_bytes)
+    if (script_.drafts.bytes() > script_.server.settings.max_script_bytes)
       throw CommandError{"ERR the script's keys and new values exceed max_script_bytes"};
   }
 
@@ -63,7 +64,7 @@ class ScriptCommands {
     check_not_reserved(key, script_.client.database);
     keys_.push_back(database_prefix(script_.client.database).append(key));
     if (command.has(Command::reads) && script_.client.tracks_reads())
-      script_.node.tracking.on_read(keys_.back(), script_.client.id);
+      script_.server.tracking.on_read(keys_.back(), script_.client.id);
   }
 
   Call& script_;

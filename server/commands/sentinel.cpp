@@ -8,7 +8,7 @@
 namespace geolru::server {
 namespace {
 
-bool names_this_group(const Call& call) { return call.arguments[2] == call.node.settings.sentinel_name; }
+bool names_this_group(const Call& call) { return call.arguments[2] == call.server.settings.sentinel_name; }
 
 void require_group(const Call& call) {
   if (!names_this_group(call)) throw CommandError{"ERR No such master with that name"};
@@ -17,24 +17,24 @@ void require_group(const Call& call) {
 /// Closes the connection while the server cannot or should not serve keys, so that the client asks the next server.
 template <void (*Handler)(Call&)>
 void while_serving(Call& call) {
-  call.node.names_itself && !call.node.is_stopping ? Handler(call) : call.caller.end();
+  call.server.clients.takes_callers() ? Handler(call) : call.caller.end();
 }
 
 void master_address(Call& call) {
   if (!names_this_group(call)) return call.reply.null_array();
-  const HostPort address = announced_address(call.node.settings, call.caller.transport());
+  const HostPort address = announced_address(call.server.settings, call.caller.transport());
   call.reply.bulks(std::array{address.host, std::to_string(address.port)});
 }
 
 void describe_master(Call& call) {
-  const HostPort address = announced_address(call.node.settings, call.caller.transport());
+  const HostPort address = announced_address(call.server.settings, call.caller.transport());
   call.reply.map(7);
-  call.reply.field("name").bulk(call.node.settings.sentinel_name);
+  call.reply.field("name").bulk(call.server.settings.sentinel_name);
   call.reply.field("ip").bulk(address.host);
   call.reply.field("port").bulk(std::to_string(address.port));
-  call.reply.field("runid").bulk(call.node.cache.stats().origin);
+  call.reply.field("runid").bulk(call.server.cache.stats().origin);
   call.reply.field("flags").bulk("master");
-  call.reply.field("num-other-sentinels").bulk(std::to_string(live_neighbours(call.node).size()));
+  call.reply.field("num-other-sentinels").bulk(std::to_string(live_neighbours(call.server.cache).size()));
   call.reply.field("config-epoch").bulk("0");
 }
 

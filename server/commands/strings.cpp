@@ -93,7 +93,7 @@ void mget(Call& call) {
   };
   std::size_t bytes = 0;
   for (std::size_t i = 0; i < call.keys.size(); ++i) bytes += value_of(i).value_or("").size();
-  if (bytes > call.node.settings.max_buffer_bytes)
+  if (bytes > call.server.settings.max_buffer_bytes)
     throw CommandError{"ERR the reply would exceed max_buffer_bytes; ask for fewer keys at a time"};
   call.reply.array(call.keys.size());
   for (std::size_t i = 0; i < call.keys.size(); ++i) reply_value(call, value_of(i));
@@ -182,7 +182,7 @@ void mset(Call& call) {
   entries.reserve(call.keys.size());
   for (std::size_t i = 0; i < call.keys.size(); ++i)
     entries.emplace_back(call.keys[i], call.arguments[2 * i + 2]);
-  call.node.keyspace.set_many(call.client, entries, {});
+  call.server.keyspace.set_many(call.client, entries, {});
 }
 
 void msetnx(Call& call) {

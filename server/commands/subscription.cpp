@@ -35,7 +35,7 @@ void confirm(Call& call, std::optional<std::string_view> name) {
 template <Subscriptions Which>
 void subscribe(Call& call) {
   refuse_in_transaction(call);
-  const bool is_sentinel = !call.node.settings.sentinel_name.empty();
+  const bool is_sentinel = !call.server.settings.sentinel_name.empty();
   Client::Names all = call.client.*Which;
   for (const std::string_view name : call.arguments.subspan(1)) {
     if (!(Which == &Client::channels && name == invalidation_channel) &&

@@ -158,7 +158,7 @@ std::string wrong_arity(const Command& command) {
 }
 
 void require_conditional_writes(const Call& call) {
-  if (!call.node.settings.allow_conditional)
+  if (!call.server.settings.allow_conditional)
     throw CommandError{
         "ERR conditional writes and counters are disabled (allow_conditional), because they are atomic "
         "within one region only"};

@@ -9,19 +9,29 @@
 #include <vector>
 
 #include "server/commands/caller.hpp"
+#include "server/commands/services.hpp"
 #include "server/keys/drafts.hpp"
+#include "server/resp/parser.hpp"
 #include "server/resp/words.hpp"
-#include "server/session/node.hpp"
 
 namespace geolru::server {
 
 struct Command;
 using Arguments = std::span<const std::string_view>;
 
+/// What a command must know of its keys before it runs. A later need includes the earlier ones.
+enum class Need : std::uint8_t {
+  nothing,
+  presence,  ///< Whether the key exists. A stub says so, and other regions are never asked.
+  look,      ///< The entry, without counting as a use of a key that is here.
+  read,      ///< The entry.
+  rewrite,   ///< The entry, for a write that depends on it.
+};
+
 /// One run of a command. The keys have been gathered as the command's `Need` says. The handler edits drafts,
 /// and then writes exactly one reply, throws or starts a job.
 struct Call {
-  Node& node;
+  Services& server;
   Caller& caller;
   Client& client;
   const Command& command;
@@ -30,8 +40,9 @@ struct Call {
   Drafts& drafts;
   Buffer& out;
   Reply reply;
-  bool is_nested = false;                   ///< It is part of a script, or of a step that needs a decider.
-  std::optional<Fetches::Strings> strings;  ///< The values of the keys, if `reads_strings` could be used.
+  bool is_nested = false;  ///< It is part of a script, or of a step that needs a decider.
+  /// The values of the keys, if `reads_strings` could be used.
+  std::optional<std::span<const std::optional<Value>>> strings;
 
   /// Returns the draft of one of `keys`.
   [[nodiscard]] Draft& draft(std::size_t index = 0);

@@ -9,9 +9,20 @@
 
 #include "server/keys/draft.hpp"
 #include "server/keys/seen_keys.hpp"
-#include "server/session/fetches.hpp"
 
 namespace geolru::server {
+
+/// Supplies the entries from which drafts start.
+class EntrySource {
+ public:
+  /// Returns whether the key was gathered, or this node can tell its state without a fetch.
+  [[nodiscard]] virtual bool knows(std::string_view key) = 0;
+  /// Returns the entry of a gathered key, or else what this node holds.
+  [[nodiscard]] virtual std::optional<FetchedEntry> entry(std::string_view key) const = 0;
+
+ protected:
+  ~EntrySource() = default;
+};
 
 /// The keys for which one run of a command has returned a value, and those for which it has returned none.
 struct ReadCounts {
@@ -21,14 +32,14 @@ struct ReadCounts {
 class Drafts {
  public:
   /// If `seen` is given, a key that has expired during the transaction looks as if it were still there.
-  Drafts(Fetches& fetches, ExpiryRules rules, const SeenKeys* seen = nullptr)
-      : fetches_{fetches}, rules_{rules}, seen_{seen} {}
+  Drafts(EntrySource& source, ExpiryRules rules, const SeenKeys* seen = nullptr)
+      : source_{source}, rules_{rules}, seen_{seen} {}
 
   /// Returns the draft of a stored key. `is_read` is false if the key's present value cannot matter.
   [[nodiscard]] Draft& at(std::string_view key, bool is_read) {
     if (const auto found = drafts_.find(key); found != drafts_.end()) return found->second;
-    if (is_read && !fetches_.knows(key)) unfetched_.emplace_back(key);
-    Draft& draft = insert(key, fetches_.entry(key));
+    if (is_read && !source_.knows(key)) unfetched_.emplace_back(key);
+    Draft& draft = insert(key, source_.entry(key));
     if (seen_ == nullptr) return draft;
     if (seen_->hidden().contains(key)) draft.hide();
     if (const Expired* const expired = draft.exists() ? nullptr : seen_->find_expired(key))
@@ -65,7 +76,7 @@ class Drafts {
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
  private:
-  Fetches& fetches_;
+  EntrySource& source_;
   ExpiryRules rules_;
   const SeenKeys* seen_;
   std::size_t bytes_ = 0;

@@ -260,9 +260,15 @@ void Server::on_tick() {
       log(LogLevel::info, "workers of this region use " + *url);
   }
   node_.batches.on_tick(node_.now);
-  failover_.on_tick(node_);
+  if (has_sentinel && failover_.on_tick(node_.cache, node_.now, node_.is_stopping) && node_.names_itself) {
+    for (const auto& [id, session] : node_.sessions) {
+      if (!session->client.is_subscribed()) continue;
+      if (const auto message = switch_message(node_.settings, session->transport()))
+        session->publish("+switch-master", *message);
+    }
+  }
   warnings_.on_tick(node_.now);
-  node_.flush_log.on_tick(node_.now);
+  node_.services.flush_log.on_tick(node_.now);
 }
 
 void Server::on_signal(int number) {

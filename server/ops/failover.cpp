@@ -3,15 +3,15 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/session/session.hpp"
+#include "server/base/error.hpp"
 
 namespace geolru::server {
 namespace {
 
 /// A client first needs the time to lose its subscription on the departed server, and to subscribe here.
-constexpr Ms publication_delay{1'000}, repetition_delay{3'000};
+constexpr std::chrono::milliseconds publication_delay{1'000}, repetition_delay{3'000};
 /// A longer gap between two ticks is a stall. The requests that it held up are read within `backlog_time`.
-constexpr Ms tick_gap_max{750}, backlog_time{500};
+constexpr std::chrono::milliseconds tick_gap_max{750}, backlog_time{500};
 
 bool has_address(const Settings& settings, const Transport& client) {
   return settings.sentinel_announce || !client.info().local.ends_with(":0");
@@ -26,8 +26,15 @@ HostPort announced_address(const Settings& settings, const Transport& client) {
   return settings.sentinel_announce ? *settings.sentinel_announce : parse_host_port(client.info().local);
 }
 
-std::set<std::string> live_neighbours(const Node& node, bool must_serve) {
-  const std::vector<Member> members = node.cache.members();
+std::optional<std::string> switch_message(const Settings& settings, const Transport& client) {
+  if (!has_address(settings, client)) return std::nullopt;
+  const HostPort own = announced_address(settings, client);
+  const std::string address = ' ' + own.host + ' ' + std::to_string(own.port);
+  return settings.sentinel_name + address + address;
+}
+
+std::set<std::string> live_neighbours(const Cache& cache, bool must_serve) {
+  const std::vector<Member> members = cache.members();
   const auto self = std::ranges::find(members, true, &Member::self);
   std::set<std::string> origins;
   for (const Member& member : members) {
@@ -52,27 +59,19 @@ std::uint64_t Failover::outages_before_connection() {
   return all != 0 && Clock::now() - resumed_at_ < backlog_time ? all - 1 : all;
 }
 
-void Failover::on_tick(Node& node) {
-  if (node.settings.sentinel_name.empty()) return;
+bool Failover::on_tick(const Cache& cache, std::chrono::milliseconds now, bool is_stopping) {
   static_cast<void>(outages());
   ticked_at_ = Clock::now();
-  if (node.is_stopping) return;
-  const std::set<std::string> before = std::exchange(neighbours_, live_neighbours(node, true));
+  if (is_stopping) return false;
+  const std::set<std::string> before = std::exchange(neighbours_, live_neighbours(cache, true));
   if (!std::ranges::includes(neighbours_, before)) {
-    publish_at_.insert(node.now + publication_delay);
-    repeat_at_.insert(node.now + repetition_delay);
+    publish_at_.insert(now + publication_delay);
+    repeat_at_.insert(now + repetition_delay);
     if (neighbours_.empty()) ++outages_;
   }
-  const auto is_due = [&](Ms due) { return due <= node.now; };
+  const auto is_due = [&](std::chrono::milliseconds due) { return due <= now; };
   const bool repeats = std::erase_if(repeat_at_, is_due) != 0 && !neighbours_.empty();
-  if ((std::erase_if(publish_at_, is_due) == 0 && !repeats) || !node.names_itself) return;
-  for (const auto& [id, session] : node.sessions) {
-    if (!session->client.is_subscribed() || !has_address(node.settings, session->transport())) continue;
-    const HostPort own = announced_address(node.settings, session->transport());
-    const std::string address = ' ' + own.host + ' ' + std::to_string(own.port);
-    session->publish("+switch-master",
-                     std::string{node.settings.sentinel_name}.append(address).append(address));
-  }
+  return std::erase_if(publish_at_, is_due) != 0 || repeats;
 }
 
 }  // namespace geolru::server

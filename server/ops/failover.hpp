@@ -6,26 +6,28 @@
 #include <set>
 #include <string>
 
+#include <geolru/cache.hpp>
+
 #include "server/config/settings.hpp"
 #include "server/net/transport.hpp"
 
 namespace geolru::server {
 
-struct Node;
-
 /// Returns the address at which a client reaches this server. Throws CommandError if that has no port.
 [[nodiscard]] HostPort announced_address(const Settings& settings, const Transport& client);
+/// Returns the message on `+switch-master` that sends a client to this server, or nullopt without an address.
+[[nodiscard]] std::optional<std::string> switch_message(const Settings& settings, const Transport& client);
 
 /// Returns the origins of the other members of the region that are neither suspect nor gone. With `must_serve`, leaves
 /// out those that are unlinked or stand aside.
-[[nodiscard]] std::set<std::string> live_neighbours(const Node& node, bool must_serve = false);
+[[nodiscard]] std::set<std::string> live_neighbours(const Cache& cache, bool must_serve = false);
 
 /// Some clients, such as Jedis, change their server only after a message on `+switch-master`. A server that is cut off
 /// publishes too, for the clients on its side. The servers that still have a neighbour then have the last word.
 class Failover {
  public:
-  /// Called a few times a second.
-  void on_tick(Node& node);
+  /// Called a few times a second if `sentinel_name` is set. Returns true if a publication is due.
+  [[nodiscard]] bool on_tick(const Cache& cache, std::chrono::milliseconds now, bool is_stopping);
   /// Counts the outages in which Sentinel's clients may have moved to another server: the stalls of the event loop,
   /// and the losses of the last neighbour.
   [[nodiscard]] std::uint64_t outages();

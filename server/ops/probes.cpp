@@ -87,7 +87,7 @@ void Probes::note_log_line(std::string_view text) {
 }
 
 Probes::Answer Probes::answer(std::string_view method, std::string_view path) const {
-  const Node* const node = node_;
+  const Probed* const node = node_;
   if (method != "GET" && method != "HEAD")
     return {MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are allowed\n"};
   if (path == "/metrics") return {MHD_HTTP_OK, metrics(node), prometheus_content_type};
@@ -97,8 +97,8 @@ Probes::Answer Probes::answer(std::string_view method, std::string_view path) co
   if (is_stuck()) return {MHD_HTTP_SERVICE_UNAVAILABLE, "the event loop is stuck\n"};
   if (path == "/status") {
     const bool serves = node != nullptr && stop_step_ == nullptr;
-    return {MHD_HTTP_OK, serves ? status_text(node->cache, node->settings.cache)
-                                : "NOT SERVING: " + progress().text + '\n'};
+    return {MHD_HTTP_OK,
+            serves ? status_text(node->cache, node->options) : "NOT SERVING: " + progress().text + '\n'};
   }
   return {MHD_HTTP_OK, "ok\n"};
 }
@@ -119,7 +119,7 @@ Probes::Progress Probes::progress() const {
   return {is_warm ? Progress::warm : Progress::starting, text};
 }
 
-Probes::Readiness Probes::readiness(const Node* node) const {
+Probes::Readiness Probes::readiness(const Probed* node) const {
   if (stop_step_ != nullptr) return {{MHD_HTTP_SERVICE_UNAVAILABLE, "stopping\n"}};
   if (node == nullptr) {
     const std::lock_guard lock{mutex_};
@@ -127,7 +127,7 @@ Probes::Readiness Probes::readiness(const Node* node) const {
   }
   const Health health = node->cache.health();
   // The event loop notices the end of the joining a moment later, and answers LOADING until then.
-  const bool serves = health.warm && (health.joining || !node->is_loading());
+  const bool serves = health.warm && (health.joining || node->metrics.loading.get() == 0);
   Answer answer = serves ? Answer{MHD_HTTP_OK, "ready\n"} : Answer{MHD_HTTP_SERVICE_UNAVAILABLE, "joining\n"};
   if (health.ready && !health.warm && has_problem(health, "refused")) answer.body = "refused\n";
   const bool stands_aside = health.warm && has_problem(health, "stands_aside");
@@ -142,7 +142,7 @@ Probes::Readiness Probes::readiness(const Node* node) const {
   return {answer, serves || stands_aside};
 }
 
-std::string Probes::metrics(const Node* node) {
+std::string Probes::metrics(const Probed* node) {
   std::ostringstream text;
   if (node != nullptr) text << prometheus_text(node->cache);
   for (const MetricInfo& each : server_metrics) {

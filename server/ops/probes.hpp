@@ -5,12 +5,15 @@
 #include <chrono>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include <geolru/cache.hpp>
+
+#include "server/base/metrics.hpp"
 #include "server/net/socket.hpp"
-#include "server/session/node.hpp"
 
 struct MHD_Daemon;
 
@@ -25,10 +28,16 @@ class Probes {
     const char* type = "text/plain; charset=utf-8";
   };
 
+  /// The parts of a running server that other threads may read.
+  struct Probed {
+    const Cache& cache;
+    const Options& options;
+    const Metrics& metrics;
+  };
   /// Until this call, the server is loading its snapshot. The node must outlive all calls of `answer`.
-  void note_started(const Node& node) {
+  void note_started(const Probed& node) {
     note_loop_is_alive();
-    node_ = &node;
+    node_ = &probed_.emplace(node);
   }
   /// Called with each log line of the cache. Notes the progress of the snapshot's load and save.
   void note_log_line(std::string_view text);
@@ -55,15 +64,16 @@ class Probes {
  private:
   using Steady = std::chrono::steady_clock;
 
-  [[nodiscard]] static std::string metrics(const Node* node);
+  [[nodiscard]] static std::string metrics(const Probed* node);
   [[nodiscard]] bool is_stuck() const;
   struct Readiness {
     Answer answer;
     bool is_warm = false;  ///< Also true for a member that stands aside, although its answer is a failure.
   };
-  [[nodiscard]] Readiness readiness(const Node* node) const;
+  [[nodiscard]] Readiness readiness(const Probed* node) const;
 
-  std::atomic<const Node*> node_ = nullptr;
+  std::optional<Probed> probed_;
+  std::atomic<const Probed*> node_ = nullptr;  // Publishes `probed_` to the other threads.
   mutable std::mutex mutex_;
   std::string load_progress_;  // Guarded by `mutex_`.
   std::atomic<Steady::time_point> loop_seen_at_ = Steady::now();

@@ -156,6 +156,10 @@ std::vector<std::string> hosts_for_workers(const Cache& cache, const Options& op
 
 }  // namespace
 
+bool has_problem(const Health& health, std::string_view code) {
+  return std::ranges::count(health.problems, code, &Problem::code) != 0;
+}
+
 std::string_view state_name(MemberState state) {
   constexpr std::array<std::string_view, 4> names{"alive", "suspect", "unreachable", "left"};
   return names.at(static_cast<std::size_t>(state));

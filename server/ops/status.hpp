@@ -10,6 +10,7 @@
 namespace geolru::server {
 
 [[nodiscard]] std::string_view state_name(MemberState state);
+[[nodiscard]] bool has_problem(const Health& health, std::string_view code);
 
 /// Returns the text of /status: a verdict, the problems, a table of the members, this node's memory use, and the
 /// matches of each listed prefix. The text contains no key and no secret.

@@ -15,6 +15,7 @@
 
 #include <geolru/cache.hpp>
 
+#include "server/keys/drafts.hpp"
 #include "server/session/node.hpp"
 #include "server/session/pipeline.hpp"
 #include "server/session/waits.hpp"
@@ -30,7 +31,7 @@ namespace geolru::server {
 /// A result holds for the request that waited for it, unless this node has since seen a newer write. A later
 /// request uses it only while it is still the key's latest write, so a client always sees its own writes. A
 /// round covers only requests that had arrived when it began, and keeps at most `max_buffer_bytes` for them.
-class Fetches {
+class Fetches final : public EntrySource {
  public:
   using Keys = std::span<const std::string_view>;
   using Strings = std::span<const std::optional<Value>>;
@@ -55,8 +56,7 @@ class Fetches {
   }
   /// Replaces the entry of a gathered key by that of its decider.
   void correct(std::string_view key, std::optional<FetchedEntry> entry);
-  /// Returns whether the key was gathered, or this node can tell its state without a fetch.
-  [[nodiscard]] bool knows(std::string_view key);
+  [[nodiscard]] bool knows(std::string_view key) override;
   /// Returns whether an earlier fetch of the key is still current enough for a read-modify-write command.
   [[nodiscard]] bool has_result(std::string_view key) {
     return results_.contains(key) && settle(key, Need::rewrite);
@@ -66,8 +66,7 @@ class Fetches {
   void fetch_ahead(const Pipeline& rest) {
     if (!has_round_) look_ahead(rest);
   }
-  /// Returns the entry of a gathered key, or else what this node holds.
-  [[nodiscard]] std::optional<FetchedEntry> entry(std::string_view key) const;
+  [[nodiscard]] std::optional<FetchedEntry> entry(std::string_view key) const override;
 
   // A faster form for reads of strings, which needs no entries.
   [[nodiscard]] bool can_read_strings() const { return !unread_strings().empty() || !has_round_; }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "server/ops/status.hpp"
 #include "server/session/session.hpp"
 
 namespace geolru::server {
@@ -27,14 +28,11 @@ Node::Node(Settings given)
   check_health();
 }
 
-bool has_problem(const Health& health, std::string_view code) {
-  return std::ranges::count(health.problems, code, &Problem::code) != 0;
-}
-
 void Node::check_health() {
   const bool held = holds_commands();
   // The hold outlasts the engine's own timeout, so that a silent seed gives no held command LOADING.
-  is_starting = std::chrono::steady_clock::now() - constructed_at < settings.cache.connect_timeout + Ms{10};
+  is_starting =
+      std::chrono::steady_clock::now() - services.constructed_at < settings.cache.connect_timeout + Ms{10};
   const Health health = cache.health();
   metrics.loading.set(health.joining);
   withholds = has_problem(health, "snapshot_unconfirmed");

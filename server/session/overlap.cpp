@@ -69,8 +69,8 @@ void Overlap::run(Lanes::iterator entry, Item& item) {
   arguments.assign(item.arguments.begin(), item.arguments.end());
   Buffer& out = node_.workspace.reply;
   out.truncate(0);
-  Call call{node_,     caller_,      client, *item.command,         arguments,
-            {&key, 1}, *lane.drafts, out,    {out, client.protocol}};
+  Call call{node_.services, caller_,      client, *item.command,         arguments,
+            {&key, 1},      *lane.drafts, out,    {out, client.protocol}};
   try {
     item.command->handler(call);
     lane.has_succeeded = true;

@@ -3,24 +3,15 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
 #include <string_view>
 
+#include "server/commands/table.hpp"
 #include "server/resp/parser.hpp"
 
 namespace geolru::server {
-
-/// What a command must know of its keys before it runs. A later need includes the earlier ones.
-enum class Need : std::uint8_t {
-  nothing,
-  presence,  ///< Whether the key exists. A stub says so, and other regions are never asked.
-  look,      ///< The entry, without counting as a use of a key that is here.
-  read,      ///< The entry.
-  rewrite,   ///< The entry, for a write that depends on it.
-};
 
 /// The requests that follow the one being served.
 struct Pipeline {

@@ -54,7 +54,7 @@ std::optional<std::string_view> decided_key(Call& call) {
   }
   // A plain set of a session could be dropped.
   const auto decided = std::ranges::find_if(drafts, [&](const auto& each) {
-    return drafts.size() == 1 || (each.second.is_add() && call.node.keyspace.is_session(each.first));
+    return drafts.size() == 1 || (each.second.is_add() && call.server.keyspace.is_session(each.first));
   });
   return decided != drafts.end() ? std::optional<std::string_view>{decided->first} : std::nullopt;
 }
@@ -322,7 +322,8 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     const auto is_locked = [&](std::string_view key) { return holds_back(key, KeyLocks::Access::plain); };
     if (node_.locks.has_owners() && std::ranges::any_of(keys, is_locked)) return false;
     Drafts drafts{fetches_, node_.keyspace.rules(), &client.seen};
-    Call call{node_, *this, client, command, request.arguments, keys, drafts, out, {out, client.protocol}};
+    Call call{node_.services,        *this, client, command, request.arguments, keys, drafts, out,
+              {out, client.protocol}};
     Need need = command.need_of(request.arguments);
     if (step_ != nullptr && step_->overwrites_first && !fetches_.is_mid_read())
       need = std::min(need, Need::presence);

@@ -81,18 +81,18 @@ bool Steps::run(Call& whole, std::string_view requests) {
   const std::string_view key = whole.keys[0];
   Draft& draft = whole.drafts.at(key, false);
   if (steps_[current_].follows_erase) draft.erase();
-  const std::size_t output_max = whole.out.size() + whole.node.settings.max_buffer_bytes / 4;
+  const std::size_t output_max = whole.out.size() + whole.server.settings.max_buffer_bytes / 4;
   std::size_t largest_reply = 0;
   for (Request request; const Command* const command = parse_next(requests, request);
        answered_bytes_ += request.size) {
     stops_at_erase_ = !answered_.empty() && draft.change() == Draft::Change::erased && !draft.is_save() &&
-                      may_create(*command, request.arguments) && whole.node.keyspace.is_row(key);
+                      may_create(*command, request.arguments) && whole.server.keyspace.is_row(key);
     const std::size_t size_before = whole.out.size();
     if (stops_at_erase_ || size_before - largest_reply > output_max) break;
     // Each command decides anew whether it sees a key that has expired between two steps; see SeenKeys.
     if (!answered_.empty() && draft.is_pretended()) break;
-    Call call{whole.node, whole.caller, whole.client, *command,   request.arguments,
-              whole.keys, whole.drafts, whole.out,    whole.reply};
+    Call call{whole.server, whole.caller, whole.client, *command,   request.arguments,
+              whole.keys,   whole.drafts, whole.out,    whole.reply};
     call.is_nested = whole.command.need == Need::rewrite;
     if (!run_command(call)) return false;
     const std::string_view reply = whole.out.view().substr(size_before);
