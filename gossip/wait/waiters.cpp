@@ -50,13 +50,17 @@ void Waiters::await_writer(Now now, CallId id, const Link& writer) {
 
 /// Runs the second step of confirming a write. It has a queue of its own, so that it delays no other write.
 std::optional<bool> Waiters::await_copy(Now now, Asker asker, Hlc write, bool is_everywhere) {
-  // A write whose confirmation has skipped the neighbours may still be unsent, behind other values' chunks.
+  // A neighbour that freezes just as its copying begins costs only one timeout, as it does for a small write.
+  SteadyMs counts_from = now.steady + call_timeout(options_.fetch_timeout) / 8;
   for (const auto& [origin, link] : links_.established()) {
-    if (!is_everywhere && is_copying(now, *link)) replication_.sender.look_ahead(now, *link);
+    if (!is_copying(now, *link)) continue;
+    counts_from = SteadyMs::min();
+    // A write whose confirmation has skipped the neighbours may still be unsent, behind other values' chunks.
+    if (!is_everywhere) replication_.sender.look_ahead(now, *link);
   }
   if (!lacks_copy(now, write, asker.link)) return await_followers(asker, is_everywhere);
   const Question question{.goal = Goal::copied, .link = asker.link, .has_skipped = !is_everywhere};
-  if (add(question, write, {asker.id, prolong(now, asker)})) return std::nullopt;
+  if (add(question, write, {asker.id, prolong(now, asker), counts_from})) return std::nullopt;
   return await_followers(asker, false);
 }
 
@@ -75,8 +79,8 @@ bool Waiters::is_copying(Now now, const Link& link) const {
 }
 
 /// Returns true while a neighbour that would keep the write's large value is pulling it, and none has it. With
-/// `needs_progress`, a neighbour whose copying has stalled does not count as pulling.
-bool Waiters::lacks_copy(Now now, Hlc write, LinkId asker, bool needs_progress) const {
+/// `since`, a neighbour counts as pulling only if it is copying, and has made progress after that time.
+bool Waiters::lacks_copy(Now now, Hlc write, LinkId asker, std::optional<SteadyMs> since) const {
   const auto& large = replication_.sender.large_writes();
   const auto written = large.find(write);
   if (written == large.end() || options_.copies < 2) return false;
@@ -88,9 +92,10 @@ bool Waiters::lacks_copy(Now now, Hlc write, LinkId asker, bool needs_progress) 
         std::ranges::count(owners->ranked(written->second, options_.copies), origin) == 0)
       continue;
     if (received_by(*link) >= write) return false;
+    if (since && !link->activity.has_copied_since(*since)) continue;
     // A neighbour without the record was skipped, and is awaited again only while it makes progress.
     const bool has_record = link->id == asker || link->progress.watermarks().find(store_.self()) >= write;
-    is_pulled = is_pulled || (has_record && !needs_progress) || is_copying(now, *link);
+    is_pulled = is_pulled || (has_record && !since) || is_copying(now, *link);
   }
   return is_pulled;
 }
@@ -187,7 +192,7 @@ void Waiters::review(Now now, const Question& question, Queue& queue) {
   for (auto each = queue.waiters.begin(); each != queue.waiters.end() && (is_front || examines_all);) {
     auto& [write, waiter] = *each;
     if (question.goal == Goal::copied && now.steady >= waiter.give_up_at &&
-        lacks_copy(now, write, question.link, /*needs_progress=*/true))
+        lacks_copy(now, write, question.link, waiter.counts_from))
       waiter.give_up_at = prolong(now, {question.link, waiter.id});
     const bool is_overdue = now.steady >= waiter.give_up_at;
     if (const auto result =

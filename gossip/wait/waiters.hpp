@@ -98,7 +98,8 @@ class Waiters : Component {
   struct Waiter {
     CallId id{};
     SteadyMs give_up_at{};
-    unsigned rounds = 0;  // Number of `confirmation_retry` intervals in which this wait was pending.
+    SteadyMs counts_from{};  // With Goal::copied, only later chunks prolong the wait.
+    unsigned rounds = 0;     // Number of `confirmation_retry` intervals in which this wait was pending.
     SteadyMs next_round_at{};
   };
   struct Queue {
@@ -120,7 +121,7 @@ class Waiters : Component {
   [[nodiscard]] std::optional<bool> await_copy(Now now, Asker asker, Hlc write, bool is_everywhere);
   [[nodiscard]] SteadyMs prolong(Now now, Asker asker);
   [[nodiscard]] bool is_copying(Now now, const Link& link) const;
-  [[nodiscard]] bool lacks_copy(Now now, Hlc write, LinkId asker, bool needs_progress = false) const;
+  [[nodiscard]] bool lacks_copy(Now now, Hlc write, LinkId asker, std::optional<SteadyMs> since = {}) const;
   void review(Now now, const Question& question, Queue& queue);
   [[nodiscard]] Hlc received_by(const Link& link) const;
   [[nodiscard]] bool may_lack_value(const Stamp& write) const;

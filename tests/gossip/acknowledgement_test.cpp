@@ -13,7 +13,7 @@ bool is_acknowledgements(const Received& message) {
   return std::holds_alternative<Acknowledgements>(message);
 }
 
-/// Three members with two copies, and a follower of `writer`, on links that need seconds for a burst of values.
+/// Three members with two copies, and a follower of `writer`, on slow links.
 struct SlowCopies {
   static Setup of_member() {
     Setup setup = roomy();
@@ -177,17 +177,26 @@ TEST_CASE_METHOD(SlowCopies, "copies: a confirmation on any node lasts as long a
   Wires::Node& asker = *std::array{&writer, &second, &follower}[GENERATE(0U, 1U, 2U)];
   const bool freezes = GENERATE(false, true);
   CAPTURE(asker.index, freezes);
+  const auto stall = [&](bool is_stalled) {
+    for (const Wires::Node* neighbour : {&second, &third}) wires.stall(writer, *neighbour, is_stalled);
+  };
+  burst("earlier");
   REQUIRE(!wires.wait(asker, {burst("page")}));
   const CallId id{asker.claims};
-  wires.run(1'600ms);
+  for (int i = 0; i < 4; ++i) {
+    wires.run(100ms);
+    stall(true);
+    wires.run(400ms);
+    stall(false);
+  }
   REQUIRE(!wires.wait(asker, {wires.set(writer, "small", "value")}));
-  wires.run(200ms);
+  REQUIRE(wires.run_until([&] { return !asker.confirmed.empty(); }));
   REQUIRE_FALSE(is_copied("page49"));
   REQUIRE(asker.confirmed.size() == 1);
   CHECK(asker.confirmed.front().id != id);
   CHECK(asker.engine->is_waiting(id));
 
-  for (const Wires::Node* neighbour : {&second, &third}) wires.stall(writer, *neighbour, freezes);
+  stall(freezes);
   REQUIRE(wires.run_until([&] { return asker.confirmed.size() == 2; }, freezes ? 1'600ms : 20s));
   CHECK(asker.confirmed.back().is_everywhere == !freezes);
   CHECK(is_copied("page49") == !freezes);
