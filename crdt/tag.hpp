@@ -41,6 +41,13 @@ inline constexpr std::uint64_t namespace_range = 0xe5d;
 /// which lie outside the reserved range, so each store computes them.
 inline constexpr std::string_view database_name_prefix = "geolru:db";
 inline constexpr std::size_t database_tags = 15;
+/// The keys of those databases begin with this, the number and a colon.
+inline constexpr std::string_view database_key_prefix = "\xffgeolru:db";
+
+/// An entry without the tag of one of those databases counts as having this tag, whose erase is a *flush*. The
+/// tag is not the hash of its name, so a node that knows no flushes cannot make one.
+inline constexpr Tag database_zero{0xdb'0000'0000};
+inline constexpr std::string_view database_zero_name = "geolru:db0";
 
 /// The high 24 bits of every hash that `tag_hash` returns.
 inline constexpr std::uint64_t tag_prefix = 0x7a6e5d;
@@ -50,6 +57,8 @@ inline constexpr std::uint64_t tag_prefix = 0x7a6e5d;
 [[nodiscard]] constexpr KeyHash tag_hash(Tag tag) {
   return KeyHash{tag_prefix << tag_bits | static_cast<std::uint64_t>(tag)};
 }
+
+inline constexpr KeyHash flush_hash = tag_hash(database_zero);
 
 /// One key in 2^24 has such a hash too. Erasing that key also erases a tag that almost surely does not exist.
 [[nodiscard]] constexpr bool is_tag_hash(KeyHash hash) {

@@ -60,8 +60,10 @@ class Engine {
   virtual void wake(Now now) = 0;
   /// Reports a jump of the system clock. If the wall time has jumped too, `now` already includes the jump.
   virtual void clock_stepped(Now, const ClockStep&) {}
-  /// Called after the application has cleared the store, so that the engine logs the clear.
+  /// Called after the application has cleared or flushed the store, so that the engine logs that.
   void cleared(Now now);
+  /// Returns true if all known members apply a flush of database 0. Otherwise logs why a clear replaces it.
+  [[nodiscard]] virtual bool may_flush(Now) { return false; }
   /// Returns how many new changes the engine found in the store when it last looked for writes to send.
   [[nodiscard]] virtual std::uint64_t changes_found() const { return {}; }
 

@@ -207,6 +207,7 @@ void MemberEngine::receive(Now now, LinkId from, std::span<const std::byte> payl
   if (const auto* error = std::get_if<ProtocolError>(&verdict)) sessions_.reject(now, *link, *error);
   if (std::holds_alternative<OriginConflict>(verdict))
     incarnation_.new_incarnation(now, "somebody else writes as this origin", Incarnation::Keep::everything);
+  flush_guard_.settle(now);
   sessions_.settle(now);
   settle(now);
   // A turn may bring many messages, so each pays only for as many new keys as it could hold.
@@ -224,6 +225,7 @@ void MemberEngine::wake(Now now) {
   Replication& r = replication_;
   cluster_.stalls.observe(now);
   incarnation_.check_own_clock(now);
+  flush_guard_.settle(now);
   const auto is_due = [&](Timer timer) { return timers_.is_due(timer, now.steady); };
   if (is_due(Timer::pump)) {
     timers_.stop(Timer::pump);

@@ -9,6 +9,7 @@
 #include "gossip/follow/member/serving.hpp"
 #include "gossip/replication/repair/reserve_watch.hpp"
 #include "gossip/replication/repair/row_sweep.hpp"
+#include "gossip/session/flush_guard.hpp"
 #include "gossip/session/incarnation.hpp"
 
 namespace geolru::gossip {
@@ -34,6 +35,7 @@ class MemberEngine final : public Engine, Component {
   void sent(Now now, LinkId link, std::size_t bytes) override;
   void wake(Now now) override;
   void clock_stepped(Now now, const ClockStep& step) override { incarnation_.on_clock_step(now, step); }
+  bool may_flush(Now now) override { return flush_guard_.may_flush(now); }
   std::uint64_t changes_found() const override { return replication_.sender.changes_found(); }
   SteadyMs deadline() const override;
 
@@ -109,6 +111,7 @@ class MemberEngine final : public Engine, Component {
                             fetcher_};
   Sessions sessions_;
   Incarnation incarnation_;
+  FlushGuard flush_guard_{*state_, cluster_, sessions_};
   Deciding deciding_{*state_, cluster_, replication_, fetcher_, sessions_};
   ReserveWatch reserve_watch_{*state_};
   DistanceWatch distance_watch_{*state_};

@@ -71,6 +71,7 @@ engine_sources = files(
   'fetch/sources.cpp',
   'session/connector.cpp',
   'session/departure.cpp',
+  'session/flush_guard.cpp',
   'session/handshake.cpp',
   'session/health.cpp',
   'session/incarnation.cpp',

@@ -108,7 +108,10 @@ void ErasedTags::note(Tag tag, Hlc at) noexcept {
   // The order matters. A load that sees the time also sees the arrival, and a load that begins with the new
   // count sees the time.
   tables_->arrivals.raise(tag, count);
-  if (const auto database = tables_->database_of(tag)) {
+  if (tag == database_zero) {
+    raise_to(flush_arrival_, count);
+    raise_to(flushed_at_, at.raw);
+  } else if (const auto database = tables_->database_of(tag)) {
     raise_to(tables_->database_times[*database], at.raw);
   } else if (is_namespace(tag)) {
     namespaces_->raise(row_of_namespace(tag), at.raw);
@@ -123,6 +126,7 @@ void ErasedTags::reset() noexcept {
   if (!tables_) return;
   was_reset_.store(true, std::memory_order_release);
   tables_->times.reset();
+  flushed_at_.store(0, std::memory_order_release);
   for (auto& time : tables_->database_times) time.store(0, std::memory_order_release);
   if (namespaces_) namespaces_->reset();
 }
@@ -137,8 +141,13 @@ Hlc ErasedTags::erased_at(Tag tag) const {
   return namespaces == nullptr ? Hlc{} : Hlc{namespaces->at_most(row_of_namespace(tag))};
 }
 
+/// Must not be called before `prepare`.
+bool ErasedTags::is_in_database_zero(const Tags& tags) const {
+  return std::ranges::none_of(tags, [&](Tag tag) { return tables()->database_of(tag).has_value(); });
+}
+
 Hlc ErasedTags::erased_at(const Tags& tags) const {
-  Hlc latest;
+  Hlc latest = is_prepared() && is_in_database_zero(tags) ? flushed_at() : Hlc{};
   for (const Tag tag : tags) latest = std::max(latest, erased_at(tag));
   return latest;
 }
@@ -156,7 +165,7 @@ std::vector<std::pair<Tag, Hlc>> ErasedTags::namespaces() {
   return erased;
 }
 
-bool ErasedTags::covers(Attributes attributes, Hlc as_of) const {
+bool ErasedTags::covers_own_tags(Attributes attributes, Hlc as_of) const {
   for (std::size_t i = 0; i < attributes.tag_count(); ++i) {
     if (as_of <= erased_at(attributes.tag(i))) return true;
   }
@@ -164,6 +173,7 @@ bool ErasedTags::covers(Attributes attributes, Hlc as_of) const {
 }
 
 bool ErasedTags::came_since(std::uint64_t count, const Tags& tags) const {
+  if (flush_arrival_.load(std::memory_order_acquire) > count && is_in_database_zero(tags)) return true;
   const Tables* const known = tables();
   return known != nullptr &&
          std::ranges::any_of(tags, [&](Tag tag) { return known->arrivals.at_most(tag) > count; });

@@ -77,10 +77,19 @@ class ErasedTags {
   [[nodiscard]] std::uint64_t count() const { return count_.load(std::memory_order_acquire); }
   /// Returns whether an entry with these attributes and this `as_of` counts as erased. May be true of an
   /// entry whose tags were not erased, if the table has overflowed.
-  [[nodiscard]] bool covers(Attributes attributes, Hlc as_of) const;
+  [[nodiscard]] bool covers(Attributes attributes, Hlc as_of) const {
+    return is_flushed(attributes, as_of) || covers_own_tags(attributes, as_of);
+  }
+  /// The two halves of `covers`. A hit needs only the second, because `Shard::cleared_at` includes flushes.
+  [[nodiscard]] bool is_flushed(Attributes attributes, Hlc as_of) const {
+    return !flushed_at().is_zero() && as_of <= flushed_at() && is_in_database_zero(attributes.tags());
+  }
+  [[nodiscard]] bool covers_own_tags(Attributes attributes, Hlc as_of) const;
+  [[nodiscard]] Hlc flushed_at() const { return Hlc{flushed_at_.load(std::memory_order_acquire)}; }
   /// Returns the time at which the tag counts as erased, or zero.
   [[nodiscard]] Hlc erased_at(Tag tag) const;
-  /// Returns the latest time at which one of the tags counts as erased, or zero.
+  /// Returns the latest time at which one of an entry's tags counts as erased, or zero. Here and in
+  /// `came_since`, the tags imply `database_zero` unless they name another database.
   [[nodiscard]] Hlc erased_at(const Tags& tags) const;
   /// Returns whether an erase of one of the tags may have been noted since `count()` returned `count`.
   [[nodiscard]] bool came_since(std::uint64_t count, const Tags& tags) const;
@@ -104,6 +113,7 @@ class ErasedTags {
     [[nodiscard]] std::optional<std::size_t> database_of(Tag tag) const;
   };
 
+  [[nodiscard]] bool is_in_database_zero(const Tags& tags) const;
   [[nodiscard]] const Tables* tables() const { return published_.load(std::memory_order_acquire); }
 
   // Members that readers use.
@@ -112,6 +122,8 @@ class ErasedTags {
   std::atomic<const Tables*> published_{nullptr};
   std::atomic<const TagMaxima*> published_namespaces_{nullptr};
   std::atomic<bool> was_reset_{false};
+  // The time and the arrival of the last flush. They are exact, so no other erase affects untagged entries.
+  std::atomic<std::uint64_t> flushed_at_{0}, flush_arrival_{0};
 
   alignas(64) std::atomic<std::uint64_t> count_{0};
   Mutex mutex_;  // May be taken under a shard's lock. No other lock is taken under it.

@@ -63,17 +63,19 @@ Known Shard::find(const LookupKey& key) const {
 }
 
 /// Finishes a look-up that found a version at or below `cleared_at()`. Returns the entry, or null if a clear,
-/// `withhold_up_to` or `hide_replicas` makes it unreadable. While `hide_replicas` is on, every hit comes
-/// here.
+/// a flush, `withhold_up_to` or `hide_replicas` makes it unreadable. While `hide_replicas` is on, every hit
+/// comes here.
 [[gnu::noinline, gnu::cold]] const Block* Shard::unless_hidden(const Block& block, WallMs now) {
-  // Rejects a cleared or withheld block without the lock. `cleared_at()` is read again because
-  // `hide_replicas` may have been turned off since the caller read it.
-  if (const Hlc at = cleared_at(); at != end_of_time && block.as_of() <= at) return nullptr;
+  if (const Hlc at{hidden_up_to_.load(std::memory_order_acquire)}; at != end_of_time) {
+    if (block.as_of() <= at || erased_tags_.is_flushed(block.attributes(), block.as_of())) return nullptr;
+    // The time may have fallen since the caller read it, after the entries that it hid were dropped.
+    if (is_indexed(block)) return &block;
+  }
   const std::lock_guard lock{mutex};
   // Looks the key up again under the lock: `block` may have been replaced, and a retired block has no flags.
   const Index::Cell cell = cell_of({options_.hash_of(block), options_.place_of(block), block.key()});
   const Block* const held = cell && cell.block()->has_key(block.key()) ? cell.block() : nullptr;
-  if (held == nullptr || hides(*held) || held->expires() <= now) return nullptr;
+  if (held == nullptr || hides(*held) || !is_valid(*held, now)) return nullptr;
   return held->as_of() > std::max(cleared_.as_of, withheld_up_to_) ? held : nullptr;
 }
 
@@ -89,8 +91,12 @@ const Block* Shard::look_up_held(const Index::Probe& probe, Hlc cleared_at, Plac
 /// A reader may have found its block before that and the empty table afterwards, so it looks the key up
 /// again.
 bool Shard::survives_tag_erases(const Block& block) const {
-  if (is_tag_erased(block, block.as_of())) return false;
-  if (!erased_tags_.was_reset()) return true;
+  if (erased_tags_.is_prepared() && erased_tags_.covers_own_tags(block.attributes(), block.as_of()))
+    return false;
+  return !erased_tags_.was_reset() || is_indexed(block);
+}
+
+bool Shard::is_indexed(const Block& block) const {
   const Place place = options_.place_of(block);
   const Block* const current = Index::look_up(probe_for(place), place, block.key());
   return current == &block;
@@ -178,9 +184,10 @@ void Shard::drop_entry(const Index::Cell& cell, Place place) {
   retire(block);
 }
 
-/// Returns whether a listener has heard that the entry is gone: by a clear, or when the entry turned stale.
+/// Returns whether a listener has heard that the entry is gone: by a clear or flush, or by turning stale.
 bool Shard::was_reported_gone(const Block& entry) const {
   return meta_of(entry, {}).version() <= cleared_ ||
+         erased_tags_.is_flushed(entry.attributes(), entry.as_of()) ||
          (!entry.awaits_staleness() && entry.fresh_until() < entry.expires());
 }
 
@@ -364,11 +371,12 @@ bool Shard::make_trace(const Index::Cell& cell, Absence absence, WallMs now) {
   return true;
 }
 
-bool Shard::clear(Version version) {
-  if (version == cleared_) return false;
+bool Shard::clear(Version version, bool is_flush) {
+  Version& latest = is_flush ? flushed_ : cleared_;
+  if (version == latest) return false;
   loads.all_keys_came();
-  if (version < cleared_) return false;
-  cleared_ = version;
+  if (version < latest) return false;
+  latest = version;
   hand_.note_due(WallMs::min());
   publish_cleared_at();
   return true;
@@ -386,7 +394,8 @@ void Shard::hide_replicas(bool hides) {
 
 void Shard::publish_cleared_at() {
   const Hlc at = hides_replicas_ ? end_of_time : std::max(cleared_.as_of, withheld_up_to_);
-  cleared_at_.store(at.raw, std::memory_order_release);
+  hidden_up_to_.store(at.raw, std::memory_order_release);
+  cleared_at_.store(std::max(at, flushed_.as_of).raw, std::memory_order_release);
 }
 
 /// Reports a write that has just become the key's slot. `stored` is its entry and `replaced` the previous

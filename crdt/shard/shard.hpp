@@ -68,9 +68,9 @@ class Shard {
   // -- Without the lock, under a guard of the epoch domain ------------------------------------------------
 
   [[nodiscard]] Index::Probe probe_for(Place place) const { return index_.probe_for(place); }
-  /// Returns the version time at or below which an entry may be unreadable. This is the later of the last
-  /// clear and `withheld_up_to()`. While `hide_replicas` is on, it is the maximum time, so that every hit is
-  /// checked. Readers must call this before `probe_for`.
+  /// Returns the version time at or below which an entry may be unreadable. This is the latest of the last
+  /// clear, the last flush and `withheld_up_to()`. While `hide_replicas` is on, it is the maximum time, so
+  /// that every hit is checked. Readers must call this before `probe_for`.
   [[nodiscard]] Hlc cleared_at() const { return Hlc{cleared_at_.load(std::memory_order_acquire)}; }
   /// Returns the entry of `key` and records the read. Returns null if no entry may be served at `now`.
   [[nodiscard, gnu::always_inline]] const Block* look_up(const Index::Probe& probe, Hlc cleared_at,
@@ -139,8 +139,8 @@ class Shard {
   /// Returns the value to send for a slot: `block`, or the unsent value of a stub. Returns null if there is
   /// none, or if it is expired, cleared, erased by a tag or withheld.
   [[nodiscard]] const Block* value_to_send(const Meta& meta, const Block* block, WallMs now) const;
-  /// Applies a clear. Returns true if it is later than all previous clears.
-  bool clear(Version version);
+  /// Applies a clear, or a flush that `ErasedTags` has noted. Returns true if it is the latest of its kind.
+  bool clear(Version version, bool is_flush = false);
   [[nodiscard]] Version cleared() const { return cleared_; }
   /// See `EngineStore::withhold_up_to`.
   void withhold_up_to(Hlc as_of);
@@ -291,9 +291,9 @@ class Shard {
   [[nodiscard]] std::string_view check() const;
 
  private:
-  /// Returns the entry of `key`, unless it is expired, cleared or withheld. A write with exactly the time of
-  /// a clear counts as cleared here. The tie is broken by origin, and origins can be read only under the
-  /// lock.
+  /// Returns the entry of `key`, unless it is expired, cleared, flushed or withheld. A write with exactly the
+  /// time of a clear counts as cleared here. The tie is broken by origin, and origins can be read only under
+  /// the lock.
   [[nodiscard, gnu::always_inline]] const Block* look_up_valid(const Index::Probe& probe, Hlc cleared_at,
                                                                Place place, std::string_view key,
                                                                WallMs now) {
@@ -308,6 +308,7 @@ class Shard {
   }
   [[nodiscard]] const Block* read_attributed(const Block& block, WallMs now);
   [[nodiscard]] bool survives_tag_erases(const Block& block) const;
+  [[nodiscard]] bool is_indexed(const Block& block) const;
   [[nodiscard]] Index::Cell cell_of(const LookupKey& key) const;
   [[nodiscard]] Meta meta_of(const Stub& stub) const;
   void note_came(const Stub& write);
@@ -357,6 +358,8 @@ class Shard {
   // Number of leading groups that this round of compaction has yet to examine.
   std::atomic<std::size_t> groups_to_move_{0};
   Version cleared_;  // The latest clear: older versions are dead.
+  Version flushed_;
+  std::atomic<std::uint64_t> hidden_up_to_{0};  // Like `cleared_at_`, but without flushes.
   Hlc withheld_up_to_;
   bool hides_replicas_ = false;
 };

@@ -214,7 +214,7 @@ void Shard::forget_everything(std::unique_ptr<Index::Table> prepared) noexcept {
   hand_.reset();
   for (std::size_t i = 0; i < origins_.rows().size(); ++i) origins_.retire(static_cast<std::uint16_t>(i));
   origins_.forget_dropped();
-  cleared_ = {};
+  cleared_ = flushed_ = {};
   withhold_up_to({});
 }
 

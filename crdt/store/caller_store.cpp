@@ -87,7 +87,10 @@ Written CallerStore::erase_tag(Tag erased, WallMs wall) {
   erased_tags_.prepare(erased);
   const Lock clearing{clear_mutex_};
   const Raised under_way{is_clearing_};
-  return write(lookup_key(tag_hash(erased)), {}, true, options_.max_ttl, wall);
+  const Written written = write(lookup_key(tag_hash(erased)), {}, true, options_.max_ttl, wall);
+  if (erased == database_zero)
+    spread_clear({written.stamp.hlc, written.stamp.origin}, !OnBehalf::of_other(), true);
+  return written;
 }
 
 GEOLRU_FLATTEN CallerStore::Draft CallerStore::draft(std::string_view key, std::string_view value,

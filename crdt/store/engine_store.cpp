@@ -144,8 +144,9 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
     return applied == Applied::unchanged ? std::nullopt : std::optional{stored};
   });
   // Even a clear that lost voids loads.
-  if (meta.hash == clear_hash && applied != Applied::outdated && applied != Applied::refused)
-    spread_clear(meta.version(), false);
+  const bool is_flush = meta.deleted && meta.hash == flush_hash;
+  if (applied != Applied::outdated && (is_flush || (meta.hash == clear_hash && applied != Applied::refused)))
+    spread_clear(meta.version(), false, is_flush);
   return applied;
 }
 

@@ -117,8 +117,11 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
     Sighting seen = sight(shard, key, how.copy, now);
     const bool is_set = operation.action == Action::set || (operation.action == Action::amend && !seen.entry);
     const bool is_save = operation.action == Action::erase && operation.is_save && rule == KeyRule::session;
-    if (is_save || (is_set && rule != KeyRule::none))
-      seen.past = past_of(shard, key, rule, operation.entry.tags);
+    if (is_save || (is_set && rule != KeyRule::none)) {
+      // An erase names no tags, so only its entry shows the key's database.
+      const Tags tags = is_save && seen.entry ? seen.entry->attributes().tags() : operation.entry.tags;
+      seen.past = past_of(shard, key, rule, tags);
+    }
     // The caller of an update cannot see a hidden entry, and so expects none.
     const bool is_hidden = seen.past && how.lacks_nothing && operation.condition == Condition::unchanged &&
                            operation.seen == 0 && seen.entry && shard.hides(*seen.entry);

@@ -146,14 +146,14 @@ void StoreCore::prepare_writes(std::span<const KeyHash> next) const {
   }
 }
 
-void StoreCore::spread_clear(Version version, bool is_local) {
+void StoreCore::spread_clear(Version version, bool is_local, bool is_flush) {
   bool is_new = false;
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const Hold shard{*this, i};
-    is_new = shard->clear(version) || is_new;
+    is_new = shard->clear(version, is_flush) || is_new;
   }
   if (!is_new) return;
-  clears_.fetch_add(1, std::memory_order_release);
+  if (!is_flush) clears_.fetch_add(1, std::memory_order_release);
   report({.kind = Change::Kind::cleared, .is_local = is_local});
 }
 

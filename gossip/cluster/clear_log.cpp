@@ -12,17 +12,16 @@ Words ClearLog::name_of_writer(Origin writer) const {
   return Words{"the life ", writer};
 }
 
-void ClearLog::log_latest(Now now, const Words* follower) {
-  logged_ = store_.clears();
-  const std::optional<crdt::Outgoing> clear = store_.peek(crdt::clear_hash);
+void ClearLog::log_latest(Now now, crdt::KeyHash hash, const Words* follower) {
+  const std::optional<crdt::Outgoing> clear = store_.peek(hash);
   if (!clear) return;
   const Stamp stamp = clear->meta.stamp;
   const Words writer = follower != nullptr
                            ? Words{name_of_writer(stamp.origin), ", for the follower ", *follower}
                            : name_of_writer(stamp.origin);
   const Ms age = std::max(store_.clock().last().ms() - stamp.hlc.ms(), Ms{0});
-  outbox_.log(now, Severity::info, Topic::cleared, writer.text(), "the cache was cleared ", age, " ago by ",
-              writer);
+  const std::string what = hash == crdt::clear_hash ? "the cache was cleared " : "database 0 was flushed ";
+  outbox_.log(now, Severity::info, Topic::cleared, what + writer.text(), what, age, " ago by ", writer);
 }
 
 }  // namespace geolru::gossip

@@ -1,5 +1,5 @@
-// gossip/cluster/clear_log.hpp – logs each clear that takes effect on this node, with its writer. A clear
-// empties every region, so an operator must be able to trace it. Not thread-safe: the engine serialises all
+// gossip/cluster/clear_log.hpp – logs each clear and flush that takes effect here, with its writer. They
+// reach every region, so an operator must be able to trace them. Not thread-safe: the engine serialises all
 // calls.
 #pragma once
 
@@ -14,17 +14,21 @@ class ClearLog : Component {
   ClearLog(Context& context, const Membership& membership)
       : Component{context}, membership_{membership}, logged_{store_.clears()} {}
 
-  /// Logs the store's latest clear if it is new. `follower` names the follower that asked this node for it.
+  /// Logs the store's latest clear and flush if they are new. `follower` has asked this node for the clear.
   void log_news(Now now, const Words* follower = nullptr) {
-    if (store_.clears() != logged_) log_latest(now, follower);
+    if (const auto clears = store_.clears(); std::exchange(logged_, clears) != clears)
+      log_latest(now, crdt::clear_hash, follower);
+    if (const Hlc at = store_.flushed_at(); std::exchange(logged_flush_, at) != at)
+      log_latest(now, crdt::flush_hash, nullptr);
   }
 
  private:
-  void log_latest(Now now, const Words* follower);
+  void log_latest(Now now, crdt::KeyHash hash, const Words* follower);
   [[nodiscard]] Words name_of_writer(Origin writer) const;
 
   const Membership& membership_;
   std::uint64_t logged_;
+  Hlc logged_flush_ = store_.flushed_at();
 };
 
 }  // namespace geolru::gossip

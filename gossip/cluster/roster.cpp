@@ -202,7 +202,8 @@ void Roster::write_self(Now now, bool left, bool never_wrote) {
                    .returns = left && options_.saves_store,
                    .never_wrote = never_wrote,
                    .serves = options_.serves_followers,
-                   .zone = options_.zone};
+                   .zone = options_.zone,
+                   .version = protocol_version};
   if (now.steady >= self_written_at_ + timing::member_rewrite) reclaims_ = 0;
   self_written_at_ = now.steady;
   self_due_at_ = now.steady + timing::member_rewrite;

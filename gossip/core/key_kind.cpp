@@ -8,8 +8,6 @@
 namespace geolru::gossip {
 namespace {
 
-/// The server prefixes keys in databases 1 to 15 with this string, the database number and a colon.
-constexpr std::string_view database_prefix = "\xffgeolru:db";
 constexpr unsigned kind_words_max = 6;
 
 bool is_ascii_digit(char c) { return c >= '0' && c <= '9'; }
@@ -40,7 +38,7 @@ std::string_view first_word_of(std::string_view name) {
 KeyKind kind_of_key(std::string_view key) { return named_kind_of_key(key).kind; }
 
 NamedKind named_kind_of_key(std::string_view key) {
-  if (key.starts_with(database_prefix)) key.remove_prefix(database_prefix.size());
+  if (key.starts_with(crdt::database_key_prefix)) key.remove_prefix(crdt::database_key_prefix.size());
   std::uint64_t kind = 0;
   std::string_view prefix;
   const auto add = [&](std::string_view word) {

@@ -87,9 +87,12 @@ void Absences::forget_renamed() {
 
 void Absences::note_silence(WallMs time, bool has_stalled) {
   std::map<std::string_view, WallMs> newest, left_at;
+  for (auto& [name, region] : regions_) region.version = region.since ? region.version : std::nullopt;
   for (const Member* member : peers_.members_not_replaced()) {
     WallMs& latest = (member->left ? left_at : newest)[member->region];
     latest = std::max(latest, (member->left ? member->stamp : watermarks_.of(member->origin)).ms());
+    std::optional<std::uint32_t>& lowest = regions_[member->region].version;
+    if (!member->left) lowest = std::min(lowest.value_or(member->version), member->version);
   }
   for (auto& [name, region] : regions_) {
     const bool has_left = !newest.contains(name) && (!region.since || left_at[name] >= region.heard);

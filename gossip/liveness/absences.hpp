@@ -30,6 +30,8 @@ class Absences : Component {
     bool is_witnessed = false;
     bool is_inherited = false;         ///< A peer has witnessed the absence in place of this node.
     std::map<Address, WallMs> starts;  ///< When the last known member at each of its addresses began.
+    /// The lowest Member::version of its members, including those that have expired during the absence.
+    std::optional<std::uint32_t> version;
   };
   using Regions = std::map<std::string, Region, std::less<>>;
 

@@ -207,7 +207,8 @@ void Sessions::learn_from_hello(Now now, Link& link) {
                       .address = hello.address.starts_with(':') ? Address{} : hello.address,
                       .capacity = hello.capacity,
                       .serves = hello.serves,
-                      .zone = hello.zone};
+                      .zone = hello.zone,
+                      .version = hello.version};
   cluster_.roster.on_members(now, link, {.members = {member}, .are_news = true});
 }
 

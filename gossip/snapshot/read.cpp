@@ -176,7 +176,15 @@ SavedRecord take_record(BlockReader& in, const crdt::EngineStore& store, Hlc clo
   return record;
 }
 
-void restore_block(BlockReader& in, crdt::EngineStore& store, Selection& selection, Hlc closed, WallMs now) {
+/// Takes back the GC horizon by which the header shows a flush to older releases; see write().
+void correct_gc_horizon(Stamps& gc_horizons, const crdt::Meta& stub) {
+  for (auto& [origin, at] : gc_horizons)
+    if (origin == stub.stamp.origin) at = std::min(at, Hlc{static_cast<std::uint64_t>(stub.hash)});
+  std::erase_if(gc_horizons, [](const auto& row) { return row.second.is_zero(); });
+}
+
+void restore_block(BlockReader& in, crdt::EngineStore& store, Selection& selection, Stamps& gc_horizons,
+                   Hlc closed, WallMs now) {
   std::array<SavedRecord, restored_together> records;
   std::array<crdt::KeyHash, restored_together> hashes;
   while (in.has_more()) {
@@ -184,6 +192,10 @@ void restore_block(BlockReader& in, crdt::EngineStore& store, Selection& selecti
     while (count < records.size() && in.has_more()) {
       SavedRecord& record = records[count] = take_record(in, store, closed);
       crdt::Incoming& incoming = record.incoming;
+      if (incoming.meta.stamp.hlc.is_zero()) {
+        correct_gc_horizon(gc_horizons, incoming.meta);
+        continue;
+      }
       // A skipped value leaves a stub, because the watermarks claim that this node knows its version.
       const bool is_kept = store.options().key_rules.keeps(incoming.key);
       if (incoming.has_value &&
@@ -215,7 +227,7 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, Ms max_
     reject_snapshot("it is from the future: its last stamp is ", closed.ms() - now,
                     " ahead of the clock; check the time synchronisation of this host");
   }
-  const Stamps gc_horizons = take_stamps(in, closed);
+  Stamps gc_horizons = take_stamps(in, closed);
   Selection selection{in, store};
   in.require(!in.has_more(), "the header is too long");
   restored.values_saved = selection.values();
@@ -226,7 +238,7 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, Ms max_
     store.keep_uncovered(std::make_shared<Stamps>(restored.state.watermarks));
     store.keep_unacknowledged(std::make_shared<Stamps>());
   }
-  while (in.next_block()) restore_block(in, store, selection, closed, now);
+  while (in.next_block()) restore_block(in, store, selection, gc_horizons, closed, now);
   if (!gc_horizons.empty()) store.adopt_gc_horizons(gc_horizons);
   return restored;
 }

@@ -141,7 +141,12 @@ std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const Sa
   put_state(out, state, version);
   // A local cache merges no writes of others, so it needs neither GC horizons nor stubs.
   const bool is_replicated = store.options().replicated;
-  put_stamps(out, is_replicated ? store.gc_horizons() : Stamps{});
+  const Stamps gc_horizons = is_replicated ? store.gc_horizons() : Stamps{};
+  // A release before 0.7 ignores a flush, so the header calls it forgotten, as FlushGuard does on a link.
+  const auto flush = is_replicated ? store.peek(crdt::flush_hash) : std::nullopt;
+  Stamps for_older = gc_horizons;
+  if (flush) crdt::raise_stamp(for_older, flush->meta.stamp.origin, flush->meta.stamp.hlc);
+  put_stamps(out, for_older);
   out.put(static_cast<std::uint32_t>(classes.size()));
   std::uint64_t values = 0;
   for (const AgeClass& each : classes) {
@@ -151,6 +156,11 @@ std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const Sa
     values += each.values;
   }
   out.end_block();
+  if (flush) {
+    // The true GC horizon is the hash of a stub with the stamp zero, which those releases skip as expired.
+    const Origin writer = flush->meta.stamp.origin;
+    put_record(out, {.meta = {crdt::KeyHash{crdt::find_stamp(gc_horizons, writer).raw}, {Hlc{}, writer}}});
+  }
   double written = 0;
   each_slot_to_save(store, now, [&](const crdt::SavedSlot& slot) {
     if (slot.block || is_replicated) put_record(out, slot);

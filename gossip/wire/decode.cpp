@@ -110,7 +110,8 @@ Members decode_one(schema::Members::Reader from, Reading& reading) {
                           .returns = member.getReturns(),
                           .never_wrote = member.getNeverWrote(),
                           .serves = member.getServes(),
-                          .zone = name(member.getZone())});
+                          .zone = name(member.getZone()),
+                          .version = member.getVersion()});
   }
   return to;
 }

@@ -241,6 +241,7 @@ Frame encode_one(const Members& members) {
       to.setName(text(from.name));
       to.setAddress(text(from.address));
       if (!from.zone.empty()) to.setZone(text(from.zone));
+      to.setVersion(static_cast<std::uint16_t>(from.version));
     }
   });
 }

@@ -1,4 +1,4 @@
-# gossip/wire/message.capnp – the wire format of geolru, protocol version 10.
+# gossip/wire/message.capnp – the wire format of geolru, protocol version 11.
 # The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
 # unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
 # Since protocol 7, Records and Fetched may be packed too. Their `bytes` are then omitted from the message, and
@@ -95,6 +95,7 @@ struct Member {
   neverWrote @10 :Bool;  # With `left`: this is the member's goodbye, and no write has its origin (protocol 8).
   serves @11 :Bool;      # The member takes followers (protocol 8).
   zone @12 :Text;        # Empty if the member has none (protocol 9).
+  version @13 :UInt16;   # The member's highest protocol version, or 0 if it is unknown (protocol 11).
 }
 
 struct Members {

@@ -34,7 +34,7 @@ using ResumeToken = std::vector<std::byte>;
 
 /// The newest and the oldest protocol version that this node speaks. Any change that an old node could
 /// misread needs a new version.
-inline constexpr std::uint32_t protocol_version = 10;
+inline constexpr std::uint32_t protocol_version = 11;
 inline constexpr std::uint32_t protocol_version_lowest = 5;
 /// The first protocol version in which lease messages (Claim) have sequence numbers and loader results.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
@@ -82,6 +82,8 @@ inline constexpr std::uint32_t protocol_version_of_zones = 9;
 inline constexpr std::uint32_t protocol_version_of_replays = 10;
 /// From this version on, a decider's answer may omit a small value that the caller has.
 inline constexpr std::uint32_t protocol_version_of_short_answers = 10;
+/// The first protocol version that applies the erase of `crdt::database_zero`, and has Member::version.
+inline constexpr std::uint32_t protocol_version_of_flushes = 11;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -139,8 +141,9 @@ struct Member {
   bool returns = false;        ///< With `left`: the member saves a snapshot, from which it may return.
   /// The member left the cluster without ever having written. If this is set, so is `left`.
   bool never_wrote = false;
-  bool serves = false;    ///< The member accepts followers.
-  std::string zone = {};  ///< Empty if the member has none, or if an older node has relayed the record.
+  bool serves = false;        ///< The member accepts followers.
+  std::string zone = {};      ///< Empty if the member has none, or if an older node has relayed the record.
+  std::uint32_t version = 0;  ///< The member's highest protocol version, or 0 if it is unknown.
 
   friend bool operator==(const Member&, const Member&) = default;
 };

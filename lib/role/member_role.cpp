@@ -37,6 +37,16 @@ class MemberRole final : public Role {
   }
 
   crdt::Stamp erase_group(crdt::KeyHash hash) override {
+    if (hash == crdt::flush_hash) {
+      crdt::Written flush;
+      // The engine's lock keeps an older member from linking between the question and the write.
+      port_.with_engine([&](gossip::Engine& engine, gossip::Now now) {
+        flush =
+            engine.may_flush(now) ? store_.erase_tag(crdt::database_zero, now.wall) : store_.clear(now.wall);
+        engine.cleared(now);
+      });
+      return confirmed(wrote(flush));
+    }
     if (hash != crdt::clear_hash) return confirmed(wrote(store_.erase_tag(crdt::tag_of(hash), port_.wall())));
     const crdt::Written written = store_.clear(port_.wall());
     try {
@@ -93,7 +103,12 @@ class MemberRole final : public Role {
     if (store_.is_unavailable(store_.hash(key), port_.wall())) return KeyPresence::withheld;
     if (!has_peers()) return KeyPresence::absent;
     const std::optional<crdt::Version> wanted = store_.wanted(store_.hash(key), port_.wall());
-    if (wanted && *wanted != crdt::Version{}) return KeyPresence::elsewhere;
+    if (wanted && *wanted != crdt::Version{}) {
+      // A stub has no tags, so only the key shows its database.
+      const bool is_flushed =
+          wanted->as_of <= store_.flushed_at() && !key.starts_with(crdt::database_key_prefix);
+      return is_flushed ? KeyPresence::absent : KeyPresence::elsewhere;
+    }
     if (store_.get_unused(key, port_.wall())) return KeyPresence::held;  // The value has arrived just now.
     return wanted || port_.is_joining() ? KeyPresence::unknown : KeyPresence::absent;
   }

@@ -52,5 +52,60 @@ TEST_CASE("namespaces: an erase removes the entries of its own namespace and of 
   for (const std::string& name : names) REQUIRE(store.tag_erased_at(store.tag(name)).is_zero());
 }
 
+void flush_zero(Store& store, bool is_own, int ms) {
+  if (!is_own) return erase_remotely(store, database_zero, ms);
+  store.erase_tag(store.tag("geolru:db0"), at(ms));
+}
+
+TEST_CASE("flush: it removes the older entries that have no other database's tag", "[tags]") {
+  Store store{{.capacity_bytes = 1 << 20}, Origin{1}};
+  store.set("plain", "v", day, at(0));
+  for (const std::string& name : namespaces()) set_in(store, name);
+  flush_zero(store, GENERATE(false, true), 5);
+  deliver(store, put_of("late", "v", hlc(4), Origin{3}), at(5));
+  store.set("new", "v", day, at(6));
+  for (const std::string& name : namespaces())
+    REQUIRE(value_at(store, name, at(6)).has_value() == name.starts_with("geolru:db"));
+  for (const char* key : {"plain", "late"}) {
+    CHECK_FALSE(store.get(key, at(6)));
+    CHECK_FALSE(store.get_held(key, at(6)));
+    CHECK_FALSE(store.give(store.hash(key), at(6)));
+  }
+  CHECK(store.list(0, 1'000, "", at(6)).entries.size() == database_tags + 1);
+  store.clear(at(7));
+  CHECK_FALSE(store.get("geolru:db2", at(7)));
+  store.begin_from_nothing(Origin{4}, at(0));
+  store.set("plain", "again", day, at(0));
+  CHECK(value_at(store, "plain", at(0)) == "again");
+}
+
+TEST_CASE("flush: a running load loses to it, and the next load is stored", "[tags]") {
+  Store store{{.capacity_bytes = 1 << 20}, Origin{1}};
+  Load running = store.begin_load("row", at(9));
+  flush_zero(store, GENERATE(false, true), 5);
+  CHECK_FALSE(store.finish_load(std::move(running), "row", "old", day, at(10)));
+  CHECK(store.finish_load(store.begin_load("row", at(10)), "row", "new", day, at(10)));
+  CHECK(value_at(store, "row", at(10)) == "new");
+}
+
+TEST_CASE("flush: the rules of keys count it only in database 0", "[tags]") {
+  StoreOptions options{.capacity_bytes = 1 << 20};
+  options.key_rules.add("session", KeyRule::session);
+  options.key_rules.add("row", KeyRule::database);
+  Store store{options, Origin{1}};
+  const bool is_elsewhere = GENERATE(false, true);
+  EntryOptions entry;
+  if (is_elsewhere) entry.tags.add(store.tag("geolru:db2"));
+  store.set("session", "v", day, at(0), entry);
+  flush_zero(store, true, 5);
+  static_cast<void>(
+      store.execute({.key = "session", .action = Operation::Action::erase, .is_save = true}, {}, at(6)));
+  for (const char* key : {"session", "session:new", "row"}) store.set(key, "v", day, at(7), entry);
+  CHECK(value_at(store, "session", at(7)).has_value() == is_elsewhere);
+  CHECK(value_at(store, "session:new", at(7)));
+  CHECK(value_at(store, "row", at(7)));
+  CHECK(value_at(store, "row", at(9'000)).has_value() == is_elsewhere);
+}
+
 }  // namespace
 }  // namespace geolru::crdt

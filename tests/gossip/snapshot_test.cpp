@@ -313,3 +313,15 @@ TEST_CASE("snapshot: the stubs that were in the reserve return to it", "[snapsho
   restore_from(snapshot_of(store), restored);
   CHECK(restored.gc_horizons().empty());
 }
+
+TEST_CASE("flush: a snapshot keeps it, and restores the true GC horizons", "[snapshot]") {
+  crdt::Store store{snapshot_store(), saver}, restored{snapshot_store(), Origin{8}};
+  if (GENERATE(false, true)) store.adopt_gc_horizons({{saver, Hlc::at(saved_at - 9s)}});
+  store.set("page", "v", 1h, saved_at - 2s);
+  store.set("session", "v", 1h, saved_at - 2s, tagged_with(store, "geolru:db2"));
+  store.erase_tag(crdt::database_zero, saved_at - 1s);
+  CHECK(restore_from(snapshot_of(store), restored).values_saved == 1);
+  CHECK(served_by(restored, "session") == "v");
+  CHECK(restored.flushed_at() == store.flushed_at());
+  CHECK(restored.gc_horizons() == store.gc_horizons());
+}

@@ -96,7 +96,7 @@ Hlc FollowerCopies::floor_of(crdt::KeyHash hash) {
   const auto version_of = [&](crdt::KeyHash key) {
     return store_.peek(key).value_or(crdt::Outgoing{}).meta.as_of;
   };
-  return std::max({version_of(hash), version_of(crdt::clear_hash), unsafe()});
+  return std::max({version_of(hash), version_of(crdt::clear_hash), store_.flushed_at(), unsafe()});
 }
 
 bool FollowerCopies::take(Now now, const FollowerUpdate& answer) {

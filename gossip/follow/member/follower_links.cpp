@@ -138,6 +138,10 @@ void FollowerLinks::spare_notice(const Follower& follower, crdt::KeyHash hash, c
 void FollowerLinks::send(Now now, Follower& follower, FollowerUpdate update,
                          const std::optional<crdt::Outgoing>& record) {
   if (!update.has_row && update.epoch == 0) send_notices(now);
+  // An older follower ignores the notice of a flush.
+  if (follower.version < protocol_version_of_flushes &&
+      std::ranges::count(update.notices, crdt::flush_hash, &crdt::Meta::hash) != 0)
+    update.drops_all = true;
   update.now = store_.clock().tick(now.wall);
   update.wall = now.wall;
   const bool awaits_release = follower.written > follower.released;

@@ -420,7 +420,7 @@ class GEOLRU_API Cache {
   /// also entries that arrive later. It is one small write, whatever the number of entries. Loads with the
   /// tag that are running are not stored. A node remembers a bounded number of erased tags exactly; beyond
   /// that, an erase may also remove some older entries with other tags. Entries without tags are never
-  /// affected.
+  /// affected, except by "geolru:db0", which is reserved for the server's FLUSHDB in database 0.
   WriteToken erase_tag(std::string_view tag);
 
   /// Waits until so many regions and neighbours have acknowledged the write, and with it every earlier write

@@ -26,7 +26,7 @@ struct Event {
     erased,   ///< The key was erased, by itself or by one of its tags.
     expired,  ///< The TTL has ended, even if a stale period follows. Reported within a few seconds.
     evicted,  ///< This node dropped the value, for lack of memory or in a resync. Others may still hold it.
-    cleared,  ///< All older entries are gone. They get no events of their own.
+    cleared,  ///< All older entries, or after FLUSHDB those of database 0, are gone without other events.
     overrun,  ///< Events were lost, or a large snapshot was confirmed. Any entry may have changed.
   };
   Kind kind = Kind::set;

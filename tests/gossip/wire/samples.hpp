@@ -203,7 +203,7 @@ inline std::vector<Message> all() {
             .zone = "eu-west-1a",
             .other_max_ttl = Ms{2},
             .key_rules = 3},
-      Members{.members = {{.origin = origin(4), .stamp = hlc(1), .zone = "eu-west-1a"}}},
+      Members{.members = {{.origin = origin(4), .stamp = hlc(1), .zone = "eu-west-1a", .version = 11}}},
       Digest{.absent = {{"ap", WallMs{Ms{1'600'000'000'000}}}, {"us-east", WallMs{}}}},
       plain_records(5),
       plain_records(1),
@@ -440,7 +440,7 @@ class Text {
     for (const Member& one : m.members) {
       line(n(one.origin), one.stamp.raw, one.lifetime.count(), one.left, one.returns, n(one.began));
       if (one.never_wrote || one.serves) line(one.never_wrote, one.serves);
-      line(one.region, '|', one.name, '|', one.address, '|', one.capacity, one.zone);
+      line(one.region, '|', one.name, '|', one.address, '|', one.capacity, one.zone, one.version);
     }
   }
   void add(const Digest& m) {

@@ -1,0 +1,33 @@
+// gossip/session/flush_guard.hpp – keeps members before protocol 11, which ignore a flush of database 0, from
+// serving flushed values. Not thread-safe: the engine serialises all calls.
+//
+// While such a member is known, a clear replaces the flush. If one links later, a clear would return from it
+// and empty the other databases everywhere. So this node raises a GC horizon instead, as if it had forgotten
+// the flush. The old member must then resync, and keeps only the older values that its peer still serves.
+#pragma once
+
+#include <utility>
+
+#include "gossip/session/sessions.hpp"
+
+namespace geolru::gossip {
+
+class FlushGuard : Component {
+ public:
+  FlushGuard(Context& context, const ClusterState& cluster, Sessions& sessions)
+      : Component{context}, cluster_{cluster}, sessions_{sessions} {}
+
+  /// See Engine::may_flush().
+  [[nodiscard]] bool may_flush(Now now);
+  /// Called after a flush has arrived or a link has opened, before watermarks are sent. May close links.
+  void settle(Now now);
+
+ private:
+  const ClusterState& cluster_;
+  Sessions& sessions_;
+  std::pair<Hlc, std::uint64_t>
+      settled_;      // The last flush and the number of opened links, at the last check.
+  Stamp forgotten_;  // The last flush that has become a GC horizon.
+};
+
+}  // namespace geolru::gossip
