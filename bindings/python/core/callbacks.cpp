@@ -32,20 +32,6 @@ Ref event_fields(const Event& event) {
       .take();
 }
 
-/// Moves Python's pending exception into a C++ exception that other threads can take.
-[[noreturn]] void throw_loader_error() {
-  PyObject* type = nullptr;
-  PyObject* value = nullptr;
-  PyObject* traceback = nullptr;
-  PyErr_Fetch(&type, &value, &traceback);
-  PyErr_NormalizeException(&type, &value, &traceback);
-  const Ref error{value};
-  if (traceback != nullptr) PyException_SetTraceback(value, traceback);
-  Py_XDECREF(type);
-  Py_XDECREF(traceback);
-  throw LoaderError{error.get()};
-}
-
 /// Calls `load(keys as bytes)`, which returns a tuple of (key, bytes, options) for each key that it found.
 std::vector<std::pair<std::string, Loaded>> call_batch_loader(PyObject* load,
                                                               std::span<const std::string_view> keys) {
@@ -58,7 +44,7 @@ std::vector<std::pair<std::string, Loaded>> call_batch_loader(PyObject* load,
     }
     return loaded;
   } catch (const ErrorIsSet&) {
-    throw_loader_error();
+    throw LoaderError{take_error().get()};
   }
 }
 

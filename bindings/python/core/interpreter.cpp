@@ -112,6 +112,19 @@ void raise(PyObject* type, const char* message) {
   throw ErrorIsSet{};
 }
 
+Ref take_error() {
+  PyObject* type = nullptr;
+  PyObject* value = nullptr;
+  PyObject* traceback = nullptr;
+  PyErr_Fetch(&type, &value, &traceback);
+  PyErr_NormalizeException(&type, &value, &traceback);
+  Ref error{value};
+  if (traceback != nullptr) PyException_SetTraceback(value, traceback);
+  Py_XDECREF(type);
+  Py_XDECREF(traceback);
+  return error;
+}
+
 void translate_exception() {
   try {
     set_error_from_current();

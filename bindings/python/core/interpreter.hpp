@@ -84,6 +84,9 @@ inline PyObject* missing = nullptr;
 /// Sets Python's error indicator, and throws ErrorIsSet.
 [[noreturn]] void raise(PyObject* type, const char* message);
 
+/// Clears Python's error indicator, and returns its exception with the traceback.
+[[nodiscard]] Ref take_error();
+
 /// Sets Python's error indicator from the C++ exception that is being handled.
 void translate_exception();
 

@@ -2,7 +2,7 @@
 // must not cost a Python frame: `get`, `cache[key]`, the hits of loads, and the check that the node belongs
 // to this process. The subclass provides `_first_call(is_read)`, which returns this process's `Replica`. If it
 // has a loader, it also provides `_load(key)`, which returns a value or `_core.MISSING`. `get` with a type is
-// its `_get_typed(key, default, type)`.
+// its `_get_typed(key, default, type)`. Its `_check_failure` raises a decoder's error unless the bytes caused it.
 #include "bindings/python/core/node.hpp"
 
 #include <algorithm>
@@ -94,12 +94,14 @@ Copy copy_of(const Reader& reader, std::string_view bytes) {
   return {to_bytes(bytes), reader.decode == nullptr};
 }
 
-/// Returns the decoded value. If the codec raises an Exception, counts a decode miss and returns `missing`.
-Ref decoded(PyObject* decode, Node& node, Copy copy, bool was_hit = true) {
+/// Returns the decoded value. If the codec fails repeatably, counts a decode miss and returns `missing`.
+Ref decoded(PyObject* self, PyObject* decode, Node& node, Copy copy, bool was_hit = true) {
   if (copy.is_decoded) return std::move(copy.object);
   if (PyObject* const value = call_function(decode, copy.object.get())) return Ref{value};
   if (PyErr_ExceptionMatches(PyExc_Exception) == 0) throw ErrorIsSet{};
-  PyErr_Clear();
+  const Ref failure = tuple_of(take_error(), Ref::share(decode), std::move(copy.object));
+  const Ref check{PyObject_GetAttrString(self, "_check_failure")};
+  const Ref repeated{call_function(check.get(), failure.get())};
   node.cache().note_decode_miss(was_hit);
   return Ref::share(missing);
 }
@@ -120,7 +122,7 @@ Ref look_up(PyObject* self, PyObject* key) {
   };
   node.cache().read(key_of(key), copy, [&] { released.reset(PyEval_SaveThread()); });
   released.reset();
-  return found ? decoded(reader.decode, node, *std::move(found), was_hit) : Ref::share(missing);
+  return found ? decoded(self, reader.decode, node, *std::move(found), was_hit) : Ref::share(missing);
 }
 
 /// Returns the arguments `key`, `default` and `type` of `get`.
@@ -175,8 +177,8 @@ PyObject* reader_begin_load(PyObject* self, PyObject* const* items, Py_ssize_t c
                             flag_of(arguments[4]) ? RefreshMode::now : RefreshMode::background);
     const Value* const hit = std::get_if<Value>(&begun);
     if (hit == nullptr) return std::get<Ref>(std::move(begun));
-    if (arguments[2] != Py_None) return decoded(arguments[2], node, {to_python(*hit)});
-    return decoded(reader.decode, node, copy_of(reader, hit->view()));
+    if (arguments[2] != Py_None) return decoded(self, arguments[2], node, {to_python(*hit)});
+    return decoded(self, reader.decode, node, copy_of(reader, hit->view()));
   });
 }
 

@@ -4,7 +4,7 @@ import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
-from . import _codecs, _core, _options, _process, _warnings
+from . import _codecs, _core, _errors, _options, _process, _warnings
 from ._decorator._typed import Typed
 from ._options import Key
 from ._replica import Log, Replica
@@ -71,6 +71,10 @@ class Base(_core.Reader):
         if known is None or known[0] != kind:
             known = self._typed_codecs[name] = kind, self._make_typed(lambda: kind, None)
         return known[1]
+
+    def _check_failure(self, failure: tuple[Exception, Callable[[bytes], Any], bytes]) -> None:
+        """Called by the base class when a decoder has raised."""
+        _errors.raise_unless_repeated(*failure)
 
     def _use(self) -> Use:
         return self._uses.setdefault(_process.current(), Use())

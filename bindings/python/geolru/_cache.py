@@ -3,7 +3,7 @@ import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from . import _process, _records
+from . import _errors, _process, _records
 from ._atomic import Atomic
 from ._base import K, Tags, as_keys
 from ._decisions import KEEP
@@ -199,8 +199,13 @@ class Cache(Constructible, Reading, Loading, Atomic):
         return [_records.Staleness(each) for each in self._node().staleness()]
 
     def usage(self) -> _records.Usage:
-        """Returns the busiest kinds of keys, with their hit ratios, and the 20 hottest keys."""
+        """Returns the busiest kinds of keys, with their hit ratios, and the 20 hottest keys.
+
+        A key that the decorator derived is shown as its function and a digest.
+        """
         kinds, keys, prefixes = self._node().usage()
+        kinds = [each | {"name": _errors.shown(each["name"])} for each in kinds]
+        keys = [each | {"key": _errors.shown(each["key"])} for each in keys]
         return _records.Usage(kinds=[*map(_records.KindUsage, kinds)],
                               hot_keys=[*map(_records.KeyUsage, keys)],
                               prefixes=[*map(_records.PrefixUsage, prefixes)])

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, cast
 
-from . import _core, _process, _snapshots
+from . import _core, _errors, _process, _snapshots
 from ._codecs import Codec, Raw
 from ._options import EntryOptions, Key, Reach, milliseconds
 from ._outage import Outage
@@ -35,7 +35,7 @@ _FETCH_PART = 512
 
 
 def _log_line(log: Log, level: int, text: str) -> None:
-    log(_LEVELS[level], text)
+    log(_LEVELS[level], _errors.shown_line(text))
 
 
 class Fetched(NamedTuple):
@@ -138,7 +138,8 @@ class Replica:
             return MISSING
         try:
             return (codec or self.codec).decode(data)
-        except Exception:
+        except Exception as error:
+            _errors.raise_unless_repeated(error, (codec or self.codec).decode, data)
             self.node.note_decode_miss(was_hit)
             return MISSING
 

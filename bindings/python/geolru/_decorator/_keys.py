@@ -4,7 +4,6 @@ repr() would not do: it shows addresses, and the order of a set depends on the p
 `_keys_0_2` tells values apart correctly, the text is the same as there.
 """
 import collections
-import contextlib
 import dataclasses
 import decimal
 import enum
@@ -16,6 +15,7 @@ from collections.abc import Callable, Mapping, Set
 from typing import Any, NamedTuple
 
 from .. import _objects
+from .._errors import attempt
 from .._objects import INFRASTRUCTURE, PLAIN, SCALARS, SHOWN_AS_TEXT
 from . import _keys_0_2
 from ._keys_0_2 import name_of, shortened
@@ -153,7 +153,7 @@ class KeyWriter:
         derived = _set_by_post_init(kind)
         parts = self._attributes(value, {
             name: each for name, each in attributes.items()
-            if name not in derived and not _holds_the_items(value, each)})
+            if name not in derived and not attempt(_holds_the_items, value, each)})
         return f"+{name_of(kind)}<{','.join(parts.values())}>" if parts else ""
 
     def _attributes(self, owner: Any, attributes: Mapping[str, Any]) -> dict[str, str]:
@@ -164,11 +164,10 @@ class KeyWriter:
         parts = {}
         try:
             for name in sorted(attributes, key=str):
-                try:
-                    parts[name] = f"{name}={self._attribute(attributes[name])}"
-                except Exception:
-                    if not isinstance(attributes[name], INFRASTRUCTURE) and name != "_sa_instance_state":
-                        self._on_left_out(f"the attribute {owner.__class__.__name__}.{name}")
+                if text := attempt(self._attribute, attributes[name]):
+                    parts[name] = f"{name}={text}"
+                elif not isinstance(attributes[name], INFRASTRUCTURE) and name != "_sa_instance_state":
+                    self._on_left_out(f"the attribute {owner.__class__.__name__}.{name}")
         finally:
             opened.remove(id(owner))
         return parts
@@ -221,18 +220,16 @@ def _read_once(receiver: Any, is_whole: bool) -> _Receiver:
     if type(receiver).__weakrefoffset__ and not _objects.is_row(receiver):
         reference = weakref.ref(receiver, functools.partial(_receivers.pop, id(receiver)))
         _receivers[id(receiver)] = known._replace(reference=reference)
-        with contextlib.suppress(Exception):
-            _keys_0_2.of_receiver(receiver)  # It remembers the attributes of this moment, too.
+        attempt(_keys_0_2.of_receiver, receiver)  # It remembers the attributes of this moment, too.
     return known
 
 
 def _holds_the_items(container: Any, attribute: Any) -> bool:
     """Returns True for the attribute in which a mapping or set keeps its items, as UserDict does."""
-    with contextlib.suppress(Exception):
-        if isinstance(container, Mapping) and isinstance(attribute, Mapping):
-            return dict(container) == dict(attribute)
-        if isinstance(container, Set) and isinstance(attribute, (Set, list, tuple, dict)):
-            return set(container) == set(attribute)
+    if isinstance(container, Mapping) and isinstance(attribute, Mapping):
+        return dict(container) == dict(attribute)
+    if isinstance(container, Set) and isinstance(attribute, (Set, list, tuple, dict)):
+        return set(container) == set(attribute)
     return False
 
 

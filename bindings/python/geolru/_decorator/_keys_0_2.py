@@ -2,7 +2,6 @@
 
 `invalidate` erases them too, since workers of that release may still run. `_keys` makes today's keys.
 """
-import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -15,6 +14,8 @@ import uuid
 import weakref
 from collections.abc import Mapping, Set
 from typing import Any
+
+from .._errors import attempt
 
 _PLAIN = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 _SHOWN_AS_TEXT = (datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, fractions.Fraction,
@@ -67,8 +68,9 @@ def _of_attribute(value: Any) -> str:
     try:
         return canonical(value)
     except TypeError:
-        with contextlib.suppress(Exception):  # Proxies raise many kinds of errors for a missing attribute.
-            return f"{name_of(value.__class__)}<{canonical(value.id)}>"
+        # Proxies raise many kinds of errors for a missing attribute.
+        if identity := attempt(lambda: canonical(value.id)):
+            return f"{name_of(value.__class__)}<{identity}>"
         raise
 
 

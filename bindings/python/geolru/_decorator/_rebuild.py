@@ -4,7 +4,6 @@ cattrs is made for lenient input: it turns 7 into "7", and "ab" into ["a", "b"].
 instead, and add the types that its version in Debian 12 lacks. Importing this module needs cattrs.
 """
 import collections
-import contextlib
 import dataclasses
 import datetime
 import enum
@@ -19,7 +18,7 @@ from typing import Any, get_args, get_origin
 import cattrs  # type: ignore
 import cattrs.gen  # type: ignore
 
-from .. import _envelope, _objects
+from .. import _envelope, _errors, _objects
 from .._options import Loaded
 from . import _functions, _shapes
 from ._flatten import UNSET
@@ -204,8 +203,9 @@ class Rebuilder:
             self._made[kind] = rebuild  # A class that contains itself finds this function.
         # A rule's own function saves the dispatch. Without a rule, or if the rule fails, cattrs decides.
         if not _is_reference(kind) and not _is_subclass(kind, _SCALAR_BASES):
-            with contextlib.suppress(Exception):
-                rebuild = next(make for applies, make in reversed(self._rules()) if applies(kind))(kind)
+            rebuild = _errors.attempt(
+                lambda: next(make for applies, make in reversed(self._rules()) if applies(kind))(kind),
+                otherwise=rebuild)
         if isinstance(kind, type):
             self._made[kind] = rebuild
         return rebuild
@@ -274,8 +274,10 @@ class Rebuilder:
             for attempt in attempts:
                 try:
                     return attempt(plain)
-                except Exception:
-                    continue
+                except Exception as error:
+                    # Repeating the hooks' own refusals would double the work at each level of nested unions.
+                    if type(error) not in (TypeError, KeyError, ValueError):
+                        _errors.raise_unless_repeated(error, attempt, plain)
             raise TypeError(f"a {type(plain).__name__} is no {kind}")
         return rebuild
 

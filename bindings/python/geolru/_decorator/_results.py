@@ -1,9 +1,8 @@
 """The stored results of one cached function: the calls that name, write and erase them."""
-import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .. import _core, _decisions, _namespaces
+from .. import _core, _decisions, _errors, _namespaces
 from .._loads import _terms
 from .._loads._terms import Terms
 from .._options import NO_OPTIONS, EntryOptions, Key, Loaded, WriteToken
@@ -33,15 +32,14 @@ class Results:
                 yield self._key_of(*call[0], **call[1]), call
                 is_found = True
             except Exception as error:
+                _errors.raise_unless_repeated(error, lambda: self._key_of(*call[0], **call[1]))
                 refusals.append(error)
         if not is_found:
             raise refusals[0]
 
     def _keys_of_0_2(self, key: Key, call: Arguments) -> list[Key]:
-        with contextlib.suppress(Exception):  # That release could not cache this call.
-            if (old := self._key_of_0_2(*call[0], **call[1])) != key:
-                return [old]
-        return []
+        old = _errors.attempt(lambda: self._key_of_0_2(*call[0], **call[1]))
+        return [] if old in (None, key) else [old]  # With None, that release could not cache this call.
 
     def erase_key_of_0_2(self, key: Key, call: Arguments) -> None:
         for old in self._keys_of_0_2(key, call):

@@ -1,5 +1,4 @@
 """Walks a declared type: to make its fingerprint, and to find the part of a result that does not fit it."""
-import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -13,7 +12,7 @@ import typing
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, get_args, get_origin
 
-from .. import _objects
+from .. import _errors, _objects
 from .._options import Loaded
 from . import _functions
 
@@ -48,8 +47,7 @@ def hints_of(record: Any) -> dict[str, Any]:
     hints = dict.fromkeys(record._fields, Any) if is_named_tuple(record) else {}
     if (hints or dataclasses.is_dataclass(record) or _objects.is_attrs_class(record)
             or hasattr(record, "__required_keys__")):
-        with contextlib.suppress(Exception):
-            return hints | typing.get_type_hints(record, localns={record.__name__: record})
+        hints |= _errors.attempt(typing.get_type_hints, record, None, {record.__name__: record}) or {}
     return hints
 
 
@@ -72,7 +70,8 @@ class Shape:
         if isinstance(kind, (str, typing.ForwardRef)):
             try:
                 kind = _functions.resolved(kind, {}, names)
-            except Exception:
+            except Exception as error:
+                _errors.raise_unless_repeated(error, _functions.resolved, kind, {}, names)
                 return "?"
         origin, arguments = get_origin(kind), get_args(kind)
         if origin is typing.Annotated or kind is typing.Self:
@@ -132,9 +131,10 @@ def _parts(value: Any, kind: Any) -> Iterator[tuple[str, Any, Any]]:
 def misfit(value: Any, kind: Any, fits: Callable[[Any, Any], bool]) -> str:
     """Describes the innermost part of a refused result that `fits` refuses too."""
     path = "result"
-    with contextlib.suppress(Exception):  # The path so far is still true.
-        for _ in range(16):  # A result may contain itself.
-            step, value, kind = next(part for part in _parts(value, kind) if not fits(*part[1:]))
-            path += step
+    for _ in range(16):  # A result may contain itself.
+        part = _errors.attempt(lambda: next((at for at in _parts(value, kind) if not fits(*at[1:])), None))
+        if not part:
+            break
+        path, value, kind = path + part[0], part[1], part[2]
     declared = "" if kind is Any else f", declared as {kind.__name__ if isinstance(kind, type) else kind}"
     return f"{path} (of type {type(value).__name__}{declared})"

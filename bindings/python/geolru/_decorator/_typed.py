@@ -8,7 +8,6 @@ dataclass or model, a stamp carries the fingerprint instead. Readers that do not
 Other types get no stamp. Their plain form is the one of release 0.3, byte for byte, because programs in other
 languages read it and `verify_share` compares it.
 """
-import contextlib
 import functools
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -16,6 +15,7 @@ from typing import Any
 from .. import _envelope
 from .._codecs import Json, Msgpack
 from .._envelope import REBUILT, TAGGED
+from .._errors import attempt, raise_unless_repeated
 from .._warnings import Once
 from . import _shapes
 from ._flatten import Flattener, is_same
@@ -44,6 +44,7 @@ class Typed:
         try:
             kind = self._find_type()
         except Exception as error:
+            raise_unless_repeated(error, self._find_type)
             self._obstacle = f"its return annotation does not resolve ({error}); correct it, or pass type="
             return object
         if kind is not Any:
@@ -114,29 +115,27 @@ class Typed:
     def _forms(self, value: Any) -> Iterator[bytes]:
         """Yields the forms that the codec can write, the preferred one first."""
         encode, fingerprint = self._codec.encode, self._shape.fingerprint
-        native = None
-        with contextlib.suppress(TypeError):
+        try:
             native = encode(value)
+        except TypeError:
+            native = None
         if native is not None:
             needs_envelope = self._has_numbered_member(value)
             yield _envelope.sealed(REBUILT, fingerprint, native) if needs_envelope else native
             yield _envelope.sealed(0, fingerprint, native)
-        elif self._rebuild:
-            with contextlib.suppress(Exception):
-                yield self._flat_form(value)
+        elif self._rebuild and (flat := attempt(self._flat_form, value)):
+            yield flat
         if self._shape.has_named_tuples:
-            with contextlib.suppress(Exception):
-                yield _envelope.sealed(REBUILT, fingerprint, native or encode(Flattener().flatten(value)))
-        with contextlib.suppress(Exception):
-            tagged = encode(Flattener(tags=True).flatten(value))
+            if flat := native or attempt(lambda: encode(Flattener().flatten(value))):
+                yield _envelope.sealed(REBUILT, fingerprint, flat)
+        if tagged := attempt(lambda: encode(Flattener(tags=True).flatten(value))):
             yield _envelope.sealed(TAGGED, fingerprint, tagged)
             yield _envelope.sealed(TAGGED | REBUILT, fingerprint, tagged)
 
     def _form(self, value: Any, exactly: bool = True) -> bytes | None:
         for data in self._forms(value):
-            with contextlib.suppress(Exception):
-                if is_same(value, self.decode(data), exactly):
-                    return data
+            if attempt(lambda: is_same(value, self.decode(data), exactly)):
+                return data
         return None
 
     def encode(self, value: Any, /) -> bytes:
@@ -161,18 +160,16 @@ class Typed:
         checks: dict[int, tuple[Any, Callable[[Any], Any]]] = {}
 
         def fits(part: Any, kind: Any) -> bool:
-            try:
-                if self._kind is Any:
-                    return bool(self._codec.encode(part))
-                if id(kind) not in checks:
-                    checks[id(kind)] = kind, _rebuilder(kind, self.owner)
-                plain = self._codec.decode(self._codec.encode(Flattener(tags=True).flatten(part)))
-                return is_same(part, checks[id(kind)][1](_envelope.untagged(plain)))
-            except Exception:
-                return False
+            if self._kind is Any:
+                return bool(self._codec.encode(part))
+            if id(kind) not in checks:
+                checks[id(kind)] = kind, _rebuilder(kind, self.owner)
+            plain = self._codec.decode(self._codec.encode(Flattener(tags=True).flatten(part)))
+            return is_same(part, checks[id(kind)][1](_envelope.untagged(plain)))
 
         # The search costs more than the check, and a decorated function reports only its first refusal.
-        where = "it" if self.refusals and self.refusals.is_done else _shapes.misfit(value, self._kind, fits)
+        where = "it" if self.refusals and self.refusals.is_done else _shapes.misfit(
+            value, self._kind, functools.partial(attempt, fits))
         return TypeError(f"geolru: this {type(value).__name__} is not cached, because {self._obstacle}. The "
                          f"check found that {where} would not come back as it is")
 

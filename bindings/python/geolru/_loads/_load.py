@@ -11,6 +11,7 @@ import traceback
 from typing import Any
 
 from .. import _core
+from .._errors import shown
 from .._options import EntryOptions, Key, as_bytes
 from .._process import logger
 from .._replica import MISSING, Replica
@@ -92,10 +93,11 @@ class Load:
         """Passes the loader's exception to the waiters."""
         self._has_led = False
         if self.has_left:
-            logger.warning("The background load of %r failed", self.key, exc_info=error)
+            logger.warning("The background load of %r failed", shown(self.key), exc_info=error)
         elif self.hit is not None:
             what = "verification" if self.call.is_verification() else "refresh"
-            logger.warning(f"The {what} of %r failed, so its held value is served", self.key, exc_info=error)
+            logger.warning(f"The {what} of %r failed, so its held value is served", shown(self.key),
+                           exc_info=error)
         else:
             self._error = "".join(traceback.format_exception_only(type(error), error)).strip()
         promise.fail(error)
@@ -121,11 +123,13 @@ class Load:
             return self.held()
         data = self.call.result() if self.hit is None else self._data
         if self._error and data is None:
-            logger.warning("The verification of the empty result %r failed: %s", self.key, self._error)
+            logger.warning("The verification of the empty result %r failed: %s", shown(self.key), self._error)
         elif self._error:
-            logger.warning("The load of %r failed, so its expired value is served: %s", self.key, self._error)
+            logger.warning("The load of %r failed, so its expired value is served: %s", shown(self.key),
+                           self._error)
         if self.call.has_timed_out():
-            raise TimeoutError(f"geolru: another caller's load of {self.key!r} took longer than wait_at_most")
+            raise TimeoutError(f"geolru: another caller's load of {shown(self.key)!r} took longer than "
+                               "wait_at_most")
         if data == _terms.UNSHARED and _terms.refuses_unshared(self.replica):
             return _terms.LOAD_ALONE
         # The value may have come from another node, or from a load that began before `invalidate_all`.

@@ -4,6 +4,7 @@ import functools
 from collections.abc import Callable
 from typing import Any, Literal, Protocol
 
+from .. import _errors
 from .._codecs import Codec, Json, Msgpack, Pickle
 from .._options import NO_OPTIONS, TAGS_MAX, EntryOptions, Key, Loaded, as_bytes, as_tags, entry_options
 from .._replica import MISSING, Replica
@@ -103,6 +104,7 @@ def encoded(replica: Replica, result: Any, options: EntryOptions | None, terms: 
     try:
         data = (terms.typed or replica.codec).encode(value)
     except Exception as error:
+        _errors.raise_unless_repeated(error, (terms.typed or replica.codec).encode, value)
         reason = str(error).removeprefix("geolru: ")
     else:
         if len(data) <= _VALUE_BYTES_MAX:
