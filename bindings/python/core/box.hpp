@@ -19,6 +19,9 @@ class Arguments {
     if (index >= items_.size()) raise(PyExc_TypeError, "geolru: an argument is missing");
     return items_[index];
   }
+  [[nodiscard]] PyObject* or_none(std::size_t index) const {
+    return index < items_.size() ? items_[index] : Py_None;
+  }
 
  private:
   std::span<PyObject* const> items_;

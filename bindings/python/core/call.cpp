@@ -22,6 +22,7 @@ class Promise {
   Promise& operator=(const Promise&) = delete;
   ~Promise() { abandon(); }
 
+  [[nodiscard]] bool has_ended() const { return !promise_; }
   [[nodiscard]] LoadPromise take() {
     if (!promise_) raise(PyExc_RuntimeError, "geolru: this load has already ended");
     return *std::exchange(promise_, std::nullopt);
@@ -95,6 +96,13 @@ class CallState {
     return report_ && report_->is_verification;
   }
 
+  /// Returns true if the call has ended with these bytes as a loaded value, and has no sequel.
+  [[nodiscard]] bool has_loaded(std::string_view bytes) {
+    const std::lock_guard lock{mutex_};
+    return report_ && report_->outcome == Outcome::loaded && !sequel_ && report_->value &&
+           report_->value->view() == bytes;
+  }
+
   /// Waits for an event. Returns the promise, null for the end, or nullopt on a timeout.
   [[nodiscard]] std::optional<SharedPromise> wait(Ms timeout) {
     std::unique_lock lock{mutex_};
@@ -124,10 +132,12 @@ class CallState {
     announce(std::move(lock));
   }
 
-  /// Drops the events that are left, unless they have a listener. Also closes a sequel that was not taken.
+  /// Drops the events that are left, unless they have a listener. Also closes a sequel that was not taken,
+  /// and drops such an error; see take_outcome().
   void close() {
     hand_over(nullptr, {});
     std::unique_lock lock{mutex_};
+    const std::exception_ptr untaken = report_ ? std::exchange(report_->error, nullptr) : nullptr;
     const auto next = std::exchange(is_closed_, true) ? nullptr : sequel_;
     lock.unlock();
     if (next) next->close();
@@ -206,15 +216,20 @@ struct Call {
   ~Call() { state->close(); }
 
   const std::shared_ptr<CallState> state;
-  std::optional<Value> hit;  ///< The value that is served during a refresh.
+  std::optional<Value> hit;      ///< The value that is served during a refresh.
+  std::weak_ptr<Promise> taken;  ///< The promise that the caller has collected, and that ends with the call.
 };
 
-Ref call_wait(Call& call, Arguments) {
+/// Returns the promise, None for the end, or False after the timeout, if one is given.
+Ref call_wait(Call& call, Arguments arguments) {
   std::optional<SharedPromise> event = call.state->wait(Ms::zero());
-  while (!event) {
+  for (Ms left = optional_duration_of(arguments.or_none(0)).value_or(Ms::max()); !event;
+       left -= signal_interval) {
+    if (left <= Ms::zero()) return to_python(false);
     check_signals();
     event = without_gil([&] { return call.state->wait(signal_interval); });
   }
+  if (*event) call.taken = *event;
   return wrap_promise(*std::move(event));
 }
 
@@ -222,7 +237,21 @@ void call_listen(Call& call, Arguments arguments) {
   call.state->hand_over(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});
 }
 
-void call_close(Call& call, Arguments) { call.state->close(); }
+/// Ends the caller's part in a call, and ignores any other object. As the first call of a `finally` block, it
+/// runs before any signal handler can. A destructor would not do, since a traceback may keep the call alive.
+void close_call(Arguments arguments) {
+  Call* const call = Py_TYPE(arguments[0]) == Box<Call>::type ? Box<Call>::own(arguments[0]) : nullptr;
+  if (call == nullptr) return;
+  call->state->close();
+  if (const SharedPromise promise = call->taken.lock()) promise->abandon();
+}
+
+/// Lets the collected promise outlive the call, because another thread has taken it over.
+void call_detach(Call& call, Arguments) { call.taken.reset(); }
+
+Ref call_has_loaded(Call& call, Arguments arguments) {
+  return to_python(call.state->has_loaded(bytes_of(arguments[0])));
+}
 
 Ref call_hit(Call& call, Arguments) { return to_python(call.hit); }
 
@@ -245,9 +274,12 @@ void promise_fulfil(SharedPromise& promise, Arguments arguments) {
   run_write(loaded.value.size(), [&] { taken.set_value(std::move(loaded)); });
 }
 
-void promise_fail(SharedPromise& promise, Arguments arguments) {
+/// Returns False if the load has already ended, so that nobody gets the error.
+Ref promise_fail(SharedPromise& promise, Arguments arguments) {
+  if (promise->has_ended()) return to_python(false);
   const std::exception_ptr error = std::make_exception_ptr(LoaderError{arguments[0]});
   promise->take().set_exception(error);
+  return to_python(true);
 }
 
 void promise_abandon(SharedPromise& promise, Arguments) { promise->abandon(); }
@@ -267,11 +299,13 @@ std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptio
 }
 
 void define_call(PyObject* module) {
+  add_functions(module, {entry<close_call>("close_call")});
   Box<Call>::define(
       module, "geolru._core.Call",
       {entry<call_hit>("hit"), entry<call_sequel>("sequel"), entry<call_wait>("wait"),
-       entry<call_listen>("listen"), entry<call_close>("close"), entry<call_result>("result"),
-       entry<call_has_timed_out>("has_timed_out"), entry<call_is_verification>("is_verification")});
+       entry<call_listen>("listen"), entry<call_detach>("detach"), entry<call_has_loaded>("has_loaded"),
+       entry<call_result>("result"), entry<call_has_timed_out>("has_timed_out"),
+       entry<call_is_verification>("is_verification")});
   Box<SharedPromise>::define(
       module, "geolru._core.Promise",
       {entry<promise_fulfil>("fulfil"), entry<promise_fail>("fail"), entry<promise_abandon>("abandon"),

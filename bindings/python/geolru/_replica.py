@@ -8,7 +8,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple, cast
+from typing import Any, Literal, NamedTuple, cast
 
 from . import _core, _errors, _process, _snapshots
 from ._codecs import Codec, Raw
@@ -49,8 +49,13 @@ class GreenCall:
     def __init__(self, call: _core.Call, mailbox: _core.Mailbox) -> None:
         self._events: queue.Queue[_core.Promise | None] = queue.Queue()
         self._is_closed = False
-        self.wait = self._events.get
         call.listen(mailbox, self._on_event)
+
+    def wait(self, timeout: int | None = None) -> _core.Promise | Literal[False] | None:
+        try:
+            return self._events.get(timeout=timeout and timeout / 1000)
+        except queue.Empty:
+            return False
 
     def _on_event(self, promise: _core.Promise | None) -> None:
         self._events.put(promise)
@@ -96,7 +101,7 @@ class Replica:
         self.empty_ttl = milliseconds("empty_ttl", summary["empty_ttl"])
         self.refresh_after = milliseconds("refresh_after", summary["refresh_after"] or 0) or None
         self.unshared_loads = 0  # Abandoned loads whose result could not be stored.
-        self._log, self._has_logged_options = log, False
+        self._log, self._logged_causes = log, set[str]()
         self.refreshes: set[object] = set()  # The loads that have left their refresh to another thread.
         self.stores_none = not isinstance(codec, Raw)
 
@@ -143,11 +148,11 @@ class Replica:
             self.node.note_decode_miss(was_hit)
             return MISSING
 
-    def note_bad_options(self, error: Exception) -> None:
-        if not self._has_logged_options:
-            self._has_logged_options = True
-            self._log(logging.WARNING, "a loaded value is returned but not stored, because its options are "
-                      f"invalid: {str(error).removeprefix('geolru: ')}. This is logged only once")
+    def note_unstored(self, cause: str, detail: object) -> None:
+        if cause not in self._logged_causes:
+            self._logged_causes.add(cause)
+            self._log(logging.WARNING, f"a loaded value is returned but not stored, because {cause}: "
+                      f"{str(detail).removeprefix('geolru: ')}. This is logged only once")
 
     def note_call(self, is_read: bool) -> None:
         if self.holds_reads is None:

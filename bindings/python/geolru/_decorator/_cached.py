@@ -8,7 +8,7 @@ from typing import Any
 
 from .. import _namespaces, _warnings
 from .._base import Base
-from .._core import MISSING, Call, call_of, reuse_call, reuse_key
+from .._core import MISSING, Call, call_of, close_call, reuse_call, reuse_key
 from .._loads import _borrowing, _task_loads, _thread_loads
 from .._loads._terms import Refresh, Terms, borrowing_rule
 from .._methods import Bound, Method
@@ -113,10 +113,14 @@ class _Cached:
             if (replica := cache._for_read()).is_joining:
                 replica.join((key,), chosen)
             begun = cache._begin_load(key, chosen, decoder, namespace, False)
-            if type(begun) is not Call and begun is not MISSING:
-                return begun
-            compute = functools.partial(function, *args, **kwargs)
-            return _thread_loads.complete(cache, key, compute, chosen, terms, begun)
+            try:
+                if type(begun) is not Call and begun is not MISSING:
+                    return begun
+                compute = functools.partial(function, *args, **kwargs)
+                return _thread_loads.complete(cache, key, compute, chosen, terms, begun)
+            except BaseException:
+                close_call(begun)
+                raise
 
         return call
 
@@ -134,18 +138,17 @@ class _Cached:
 
         return call
 
-    def _load(self, key: Key, args: tuple[Any, ...], kwargs: dict[str, Any], **changes: Any) -> Any:
-        """Calls `get_or_load` with changed terms. For a coroutine function, the result must be awaited."""
+    def _load(self, key: Key, args: tuple[Any, ...], kwargs: dict[str, Any], terms: Terms) -> Any:
+        """Calls `get_or_load` with other terms. For a coroutine function, the result must be awaited."""
         options = self._options_of(*args, **kwargs) if self._options_of else self._choices.options
         get_or_load: Any = _task_loads.get_or_load if self._is_async else _thread_loads.get_or_load
-        return get_or_load(self._cache, key, functools.partial(self._function, *args, **kwargs), options,
-                           dataclasses.replace(self._terms, **changes))
+        return get_or_load(self._cache, key, functools.partial(self._function, *args, **kwargs), options, terms)
 
     def _refreshing(self) -> Any:
         def refresh(*args: Any, **kwargs: Any) -> Any:
             key = self._key_of(*args, **kwargs)
             self._results.erase_key_of_0_2(key, (args, kwargs))
-            return self._load(key, args, kwargs, reloads=True)
+            return self._load(key, args, kwargs, self._terms._replace(reloads=True))
 
         async def arefresh(*args: Any, **kwargs: Any) -> Any:
             return await refresh(*args, **kwargs)
@@ -160,10 +163,11 @@ class _Cached:
             rows = collections.OrderedDict()  # The library must see each hit, to choose those that it checks.
         follows_arguments = not callable(self._choices.key) and self.rules.has_constant_defaults()
         prepare = functools.cache(self._prepare)
+        codec, other_terms = self._typed or cache._codec, self._terms[1:]
 
         def load(key: Key, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
             prepare()
-            return self._load(key, args, kwargs, typed=ShelfCodec(shelf, key, self._typed or cache._codec))
+            return self._load(key, args, kwargs, Terms(ShelfCodec(shelf, key, codec), *other_terms))
 
         def call(*args: Any, **kwargs: Any) -> Any:
             if (value := reuse_call(rows, args, kwargs, unused)) is not MISSING:

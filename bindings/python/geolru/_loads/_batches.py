@@ -29,20 +29,26 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
     replica = cache._for_read()
     given = {as_bytes(key): key for key in keys}
     asked: set[bytes] = set()
+    results: dict[bytes, Any] = {}
     failures: list[str] = []
     interruptions: list[BaseException] = []
 
     def load_rows(missed: list[bytes]) -> "tuple[_core.Row, ...]":
         asked.update(missed)
+        loading = _running.Loading(replica, tuple((replica, key) for key in missed))
         try:
-            with _running.Loading(replica, missed, True):
-                found = _call(load, [given[key] for key in missed])
+            loading.enter()
+            found = _call(load, [given[key] for key in missed])
         except Exception as error:
             failures.append(repr(error))
             raise
         except BaseException as interruption:  # It concerns this caller only.
             interruptions.append(interruption)
             raise _core.Abandoned from None
+        finally:
+            loading.is_active = False
+            loading.leave()
+        results.update((as_bytes(key), result) for key, result in found.items())
         return tuple((key, *row) for key, result in found.items()
                      if (row := _terms.encoded(replica, result, options, terms)))
 
@@ -66,7 +72,9 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
             continue
         # `load_many` does not wait for other callers' loads, and has None or a stale value for their keys.
         value = replica.decode(data, False, terms.typed) if was_asked or key in hits else MISSING
-        if value is MISSING:
+        if value is MISSING and as_bytes(key) in results and key not in hits:
+            value = _terms.unreadable(replica, key, results[as_bytes(key)], terms)
+        elif value is MISSING:
             compute = functools.partial(_load_one, load, key)
             value = _thread_loads.get_or_load(cache, key, compute, options, terms, NO_ROW)
         if value is not NO_ROW:

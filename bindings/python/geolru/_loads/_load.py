@@ -5,14 +5,12 @@ its loader, and then ends. A caller that leaves earlier abandons the promise, an
 that is due for a refresh is a call, too. It has its value at once, and may yield a promise later.
 """
 import contextlib
-import contextvars
-import dataclasses
 import traceback
 from typing import Any
 
 from .. import _core
 from .._errors import shown
-from .._options import EntryOptions, Key, as_bytes
+from .._options import EntryOptions, Key
 from .._process import logger
 from .._replica import MISSING, Replica
 from . import _running, _terms
@@ -27,30 +25,24 @@ class Load:
         self.replica = replica
         self.call = call
         self.key = key
-        self.name = replica, as_bytes(key)
+        self.name = replica, key.encode() if isinstance(key, str) else key
         self.compute = compute
         self.options = options
         self.terms = terms
-        self.context = contextvars.copy_context()
         self.hit = call.hit()  # The held value, if the call is a refresh or a verification.
         self.has_left = False  # The caller no longer waits, so a failure of its loader is only logged.
         self._has_led = False  # The call's own loader has delivered `_data`.
         self._data: bytes | None = None
-        self._may_lag = replica.has_source_lag or bool(options and options.source_lag)
+        self._result: Any = None  # What `_data` was encoded from.
+        self._has_as_of = False
+        self._waiting: _running.Waiting | None = None
         self._declined: Any = MISSING  # The result of the call's own loader, if `condition` refused it.
         self._error = ""  # Describes the exception of the call's own loader.
 
-    def __enter__(self) -> None:
-        pass
-
-    def __exit__(self, *exception: object) -> None:
-        """Forgets the call when its caller leaves.
-
-        The call may hold a loader's exception that nobody has taken. The traceback refers to this object, and
-        the garbage collector cannot see that cycle.
-        """
+    def leave(self) -> None:
+        """Forgets the call, which may yet get an exception whose traceback refers to this object."""
         self.has_left = True
-        del self.call
+        del self.call  # The garbage collector cannot see that cycle.
 
     def needs_caller(self) -> bool:
         """Returns True if the loader must run in its caller, even for a refresh."""
@@ -59,17 +51,22 @@ class Load:
     def waiting(self) -> _running.Waiting:
         self.replica.process.handovers.take_from_closed_loops()
         has_deadline = self.options is not None and self.options.wait_at_most is not None
-        return _running.Waiting(self.name, has_deadline or self.terms.reloads or self.hit is not None)
+        self._waiting = _running.Waiting(self.replica, (self.name,))
+        self._waiting.is_limited = has_deadline or self.terms.reloads or self.hit is not None
+        return self._waiting
 
     def loading(self, is_awaited: bool) -> _running.Loading:
-        return _running.Loading(self.replica, [self.name[1]], is_awaited)
+        loading = _running.Loading(self.replica, (self.name,), is_awaited)
+        if self._waiting:
+            self._waiting.needs[loading] = True
+        return loading
 
     def fulfil(self, promise: _core.Promise, result: Any) -> None:
         if self.terms.condition and not self.terms.condition(_terms.bare(result)):
             self._declined = _terms.bare(result)
             # The waiting callers share the result if it can be encoded. Otherwise they load for themselves.
             with contextlib.suppress(TypeError, ValueError, _terms.Unstorable):
-                quiet = dataclasses.replace(self.terms, on_unstorable=lambda reason: None)
+                quiet = self.terms._replace(on_unstorable=lambda reason: None)
                 if row := _terms.encoded(self.replica, result, self.options, quiet):
                     promise.fulfil(row[0], None, False)
             return
@@ -85,12 +82,12 @@ class Load:
                 self.replica.unshared_loads += 1
             return
         chosen = _terms.in_namespace(chosen, self.options, self.terms, self.hit is not None)
-        self._has_led, self._data = True, data
-        self._may_lag |= chosen is not None and chosen.as_of is not None
+        self._has_led, self._data, self._result = True, data, result
+        self._has_as_of = chosen is not None and chosen.as_of is not None
         promise.fulfil(data, chosen, True)
 
-    def fail(self, promise: _core.Promise, error: Exception) -> None:
-        """Passes the loader's exception to the waiters."""
+    def fail(self, promise: _core.Promise, error: Exception) -> bool:
+        """Passes the loader's exception to the waiters. Returns False if the load has already ended."""
         self._has_led = False
         if self.has_left:
             logger.warning("The background load of %r failed", shown(self.key), exc_info=error)
@@ -100,15 +97,22 @@ class Load:
                            exc_info=error)
         else:
             self._error = "".join(traceback.format_exception_only(type(error), error)).strip()
-        promise.fail(error)
+        return promise.fail(error)
 
     def held(self) -> Any:
         return self.replica.decode(self.hit, True, self.terms.typed)
 
     def _is_still_held(self) -> bool:
         """Returns True if a refresh has left the held value in place, and its source may be behind."""
-        entry = self.replica.node.peek(self.key) if self._may_lag else None
+        may_lag = self._has_as_of or self.replica.has_source_lag or self.options and self.options.source_lag
+        entry = self.replica.node.peek(self.key) if may_lag else None
         return entry is not None and entry.data() == self.hit
+
+    def _decoded(self, data: bytes) -> Any:
+        value = self.replica.decode(data, False, self.terms.typed)
+        if value is MISSING and data == self._data:
+            return _terms.unreadable(self.replica, self.key, self._result, self.terms)
+        return value
 
     def outcome(self) -> Any:
         """Returns the value, NO_ROW, MISSING if it cannot be used, or the call for a value that is due.
@@ -138,4 +142,4 @@ class Load:
             return MISSING
         if data is not None and (sequel := self.call.sequel()):
             return sequel
-        return NO_ROW if data is None else self.replica.decode(data, False, self.terms.typed)
+        return NO_ROW if data is None else self._decoded(data)

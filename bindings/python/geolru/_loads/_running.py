@@ -1,95 +1,116 @@
-"""Records which loaders run and what they wait for, to refuse a wait that would never end.
+"""The wait-for graph of a process's loads, which refuses a wait that would never end.
 
-The context managers are classes, because those of contextlib assign to the exceptions that pass through them,
-which a frozen exception forbids.
+Each call is linked only to the innermost loader in whose context it runs. The link is *proven* if the call
+runs on that loader's own stack. A task or thread that only inherited the context may never be awaited, so a
+cycle through its link counts only once it has lasted for `PATIENCE_MS`.
+
+A signal handler may raise at the start of any Python function. So the user of a record calls `enter` inside a
+`try`, and clears `is_active` in the `finally` before it calls `leave`. Inactive records count for nothing.
 """
 import asyncio
-import contextlib
 import contextvars
 import threading
 import weakref
 
+from .._errors import shown
 from .._replica import Replica
 
 Name = tuple[Replica, bytes]
 
-# The loaders inside which the current code runs.
-_enclosing: contextvars.ContextVar[tuple["Loading", ...]] = contextvars.ContextVar("geolru", default=())
+PATIENCE_MS = 10_000
+
+_innermost: contextvars.ContextVar["Loading | None"] = contextvars.ContextVar("geolru", default=None)
 
 
-class _Caller:
-    """The thread and the event loop, if any, in which this object was made."""
+class _Record:
+    """A node of the graph. `is_awaited` is False if the enclosing loader cannot be waiting for it."""
 
-    def __init__(self) -> None:
+    def __init__(self, replica: Replica, names: tuple[Name, ...], is_awaited: bool = True) -> None:
+        self.names = names
+        self.is_active = True
+        self.needs: dict[_Record, bool] = {}  # What this record waits for, and whether that is proven.
         self.thread = threading.get_ident()
+        self._process = replica.process
         loop = asyncio._get_running_loop()
         self._loop = weakref.ref(loop) if loop else None
+        self._task = id(asyncio.current_task(loop)) if loop else None
+        parent = _innermost.get() if is_awaited else None
+        while parent and not parent.is_active:
+            parent = parent._parent
+        self._parent: Loading | None = parent
 
     def can_proceed(self) -> bool:
-        """Returns False while the caller's event loop is stopped."""
-        return self._loop is None or (loop := self._loop()) is not None and loop.is_running()
+        """Returns False after the end, and while the caller's event loop is stopped."""
+        return self.is_active and (not self._loop or (loop := self._loop()) is not None and loop.is_running())
+
+    def _link(self, parent: "Loading") -> None:
+        parent.needs[self] = parent.thread == self.thread and parent._task in (None, self._task)
 
 
-class Loading(_Caller):
-    """Records in `Process.loads` that this thread loads these keys.
+class Loading(_Record):
+    """Records in `Process.loads` that this thread or task loads these keys."""
 
-    `is_awaited` tells whether the enclosing loaders wait for that.
-    """
+    def enter(self) -> None:
+        for name in self.names:
+            self._process.loads[name] = self
+        if self._parent:
+            self._link(self._parent)
+        _innermost.set(self)
 
-    def __init__(self, replica: Replica, keys: list[bytes], is_awaited: bool) -> None:
-        super().__init__()
-        self.waits_for: list[Name] = []
-        self._loads = replica.process.loads
-        self._names = [(replica, key) for key in keys]
-        self._is_awaited = is_awaited
-
-    def __enter__(self) -> None:
-        self._loads.update((name, self) for name in self._names)
-        self._token = _enclosing.set((*_enclosing.get(), self) if self._is_awaited else (self,))
-
-    def __exit__(self, *exception: object) -> None:
-        for name in self._names:
-            if self._loads.get(name) is self:
-                self._loads.pop(name, None)
-        with contextlib.suppress(ValueError):  # A coroutine that is collected has left its context.
-            _enclosing.reset(self._token)
+    def leave(self) -> None:
+        loads = self._process.loads
+        for name in self.names:
+            if loads.get(name) is self:
+                loads.pop(name, None)
+        self.names = ()  # A context that outlives the load must not keep the node open.
+        if self._parent:
+            self._parent.needs.pop(self, None)
+        if _innermost.get() is self:  # A coroutine that is collected has left its context.
+            _innermost.set(self._parent)
 
 
-class Waiting(_Caller):
-    """Records that this caller and the enclosing loaders wait for a key. Raises if that would never end."""
+class Waiting(_Record):
+    """Records that a caller waits for a key."""
 
-    def __init__(self, name: Name, is_limited: bool) -> None:
-        super().__init__()
-        self.name = name
-        self._loaders = () if is_limited else _enclosing.get()
+    is_limited = False  # The call does not depend on the end of another caller's load.
 
-    def __enter__(self) -> None:
-        self.name[0].process.waits.add(self)
-        for loader in self._loaders:
-            loader.waits_for.append(self.name)
-        if self._loaders and self._is_circular():
-            self.__exit__()
-            key = self.name[1].decode(errors="backslashreplace")
+    def enter(self) -> int | None:
+        """Raises for a proven cycle. For an unproven one, returns the milliseconds until `check` is due."""
+        self._process.waits.add(self)
+        if self._parent:
+            self._link(self._parent)
+            if self._is_circular(needs_proof=False):
+                self.check(needs_proof=True)
+                return PATIENCE_MS
+        return None
+
+    def leave(self) -> None:
+        self._process.waits.discard(self)
+        if self._parent:
+            self._parent.needs.pop(self, None)
+
+    def check(self, needs_proof: bool = False) -> None:
+        if self._is_circular(needs_proof):
+            key = shown(self.names[0][1].decode(errors="backslashreplace"))
+            advice = "" if needs_proof else ", or give a task that it never awaits an empty context"
             raise RuntimeError(f"geolru: the loader of {key!r} loads its own key again, directly or through "
-                               "other loaders, and would wait for ever; let it read its source")
+                               f"other loaders, and would wait for ever; let it read its source{advice}")
 
-    def __exit__(self, *exception: object) -> None:
-        self.name[0].process.waits.discard(self)
-        for loader in self._loaders:
-            loader.waits_for.remove(self.name)
-
-    def _is_circular(self) -> bool:
-        names, seen = [self.name], set()
-        while names:
-            loader = self.name[0].process.loads.get(names.pop())
-            if loader in self._loaders:
+    def _is_circular(self, needs_proof: bool) -> bool:
+        records: list[_Record | None] = [self]
+        seen = set()
+        while records:
+            if (record := records.pop()) is self and seen:
                 return True
-            if loader and loader not in seen:
-                seen.add(loader)
-                names += loader.waits_for
+            if record and record.is_active and record not in seen:
+                seen.add(record)
+                records += (each for each, is_proven in record.needs.copy().items()
+                            if is_proven or not needs_proof)
+                if isinstance(record, Waiting) and not record.is_limited:
+                    records.append(self._process.loads.get(record.names[0]))
         return False
 
 
 def is_waited_for(name: Name) -> bool:
     """Returns True if a caller that could load the key itself waits for it."""
-    return any(each.name == name and each.can_proceed() for each in name[0].process.waits.copy())
+    return any(name in each.names and each.can_proceed() for each in name[0].process.waits.copy())

@@ -6,6 +6,7 @@ task of its own, so that cancelling one caller does not affect the others.
 import asyncio
 import collections
 import contextlib
+import contextvars
 import functools
 import inspect
 import time
@@ -123,19 +124,23 @@ class _TaskLoad(Load):
         self._release()
 
     async def _run(self, promise: _core.Promise, is_awaited: bool) -> None:
+        loading = self.loading(is_awaited)
         try:
-            with self.loading(is_awaited):
-                result = await _result_of(self.compute)
-                if not self.was_taken_back:
-                    self.fulfil(promise, result)
-        except Exception as error:
+            loading.enter()
+            result = await _result_of(self.compute)
             if not self.was_taken_back:
-                with contextlib.suppress(RuntimeError):  # The load was taken back just now.
-                    self.fail(promise, error)
+                self.fulfil(promise, result)
+        except Exception as error:
+            is_passed_on = not self.was_taken_back and self.fail(promise, error)
+            if not is_passed_on and not self.was_taken_back:  # The load may have been taken back just now.
+                raise
+        finally:
+            loading.is_active = False
+            loading.leave()
 
     def _start(self, is_awaited: bool, promise: _core.Promise | None) -> None:
         if promise and not self.was_taken_back:
-            self._task = self._loop.create_task(self._run(promise, is_awaited), context=self.context.copy())
+            self._task = self._loop.create_task(self._run(promise, is_awaited), context=self._context.copy())
             self._task.add_done_callback(self._on_task_done)
 
     def _on_task_done(self, task: asyncio.Task[None]) -> None:
@@ -173,18 +178,23 @@ class _TaskLoad(Load):
 
     async def _await_end(self) -> None:
         self._woken: asyncio.Future[None] = self._loop.create_future()
-        awaited.setdefault(self._loop, collections.Counter())[self.name] += 1
-        self._listen(self._on_event)
+        waiting = self.waiting()
         try:
+            patience = waiting.enter()
+            awaited.setdefault(self._loop, collections.Counter())[self.name] += 1
+            self._listen(self._on_event)
+            if patience and not (await asyncio.wait([self._woken], timeout=patience / 1000))[0]:
+                waiting.check()
             await self._woken
             if self._promise and self._is_due_here and not self._has_ended and not self.was_taken_back:
                 self._woken = self._loop.create_future()
                 await self._run_here(self._promise)
                 await self._woken
         finally:
-            self.has_left = True
+            waiting.is_active, self.has_left = False, True
             if self._promise:
                 (self._release if self._is_due_here else self._promise.note_caller_left)()
+            waiting.leave()
 
     def _refreshes_in_background(self) -> bool:
         if self.hit is None or self.needs_caller():
@@ -195,13 +205,16 @@ class _TaskLoad(Load):
 
     async def finish(self) -> Any:
         self._loop = asyncio.get_running_loop()
-        if self._refreshes_in_background():
-            with self:
+        self._context: contextvars.Context = contextvars.copy_context()
+        try:
+            if self._refreshes_in_background():
                 self._listen(functools.partial(self._start, False))
-            return self.held()
-        with self, contextlib.closing(self.call), self.waiting():
+                return self.held()
             await self._await_end()
             return self.outcome()
+        finally:
+            _core.close_call(self.call)
+            self.leave()
 
 
 async def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: EntryOptions | None,
@@ -212,23 +225,27 @@ async def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: 
     has_erased, pause_max = False, _PAUSE_SECONDS
     begin = functools.partial(cache._begin_load, key, options, terms.decoder, terms.namespace, terms.reloads)
     value = begin()
-    while True:
-        if type(value) is _core.Call:
-            load = _TaskLoad(replica, value, key, compute, options, terms)
-            load.pause_max = pause_max
-            try:
-                value = await load.finish()
-            except _core.Abandoned:
-                if load.was_cancelled:  # Another attempt would only repeat that.
-                    raise asyncio.CancelledError from None
-                if load.was_taken_back:
-                    pause_max *= 2
-                value = begin()
-            continue
-        if value is _terms.LOAD_ALONE or value is MISSING and has_erased:
-            value = _terms.unstored(replica, await _result_of(compute), options, terms)
-        if value is not MISSING:
-            return None if value is NO_ROW else value
-        has_erased = True
-        await _decisions.arun(replica, _decisions.erase(replica, [key]))
-        value = begin()
+    try:
+        while True:
+            if type(value) is _core.Call:
+                load = _TaskLoad(replica, value, key, compute, options, terms)
+                load.pause_max = pause_max
+                try:
+                    value = await load.finish()
+                except _core.Abandoned:
+                    if load.was_cancelled:  # Another attempt would only repeat that.
+                        raise asyncio.CancelledError from None
+                    if load.was_taken_back:
+                        pause_max *= 2
+                    value = begin()
+                continue
+            if value is _terms.LOAD_ALONE or value is MISSING and has_erased:
+                value = _terms.unstored(replica, await _result_of(compute), options, terms)
+            if value is not MISSING:
+                return None if value is NO_ROW else value
+            has_erased = True
+            await _decisions.arun(replica, _decisions.erase(replica, [key]))
+            value = begin()
+    except BaseException:
+        _core.close_call(value)
+        raise

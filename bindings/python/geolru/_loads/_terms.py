@@ -1,8 +1,7 @@
 """What a load needs beyond the library's options, and how a loader's result becomes an entry."""
-import dataclasses
 import functools
 from collections.abc import Callable
-from typing import Any, Literal, Protocol
+from typing import Any, Literal, NamedTuple, Protocol
 
 from .. import _errors
 from .._codecs import Codec, Json, Msgpack, Pickle
@@ -36,8 +35,7 @@ class ResultCodec(Codec, Protocol):
         """Returns the function that decodes a hit, or None if the cache's own codec does."""
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class Terms:
+class Terms(NamedTuple):
     typed: ResultCodec | None = None  # Replaces the cache's codec.
     namespace: str | None = None  # A tag that the entry gets if it has room. See `_namespaces`.
     condition: Callable[[Any], object] | None = None
@@ -81,23 +79,24 @@ def _options_of(replica: Replica, loaded: Loaded, is_write: bool) -> EntryOption
     except (TypeError, ValueError, ArithmeticError) as error:
         if is_write:
             raise
-        replica.note_bad_options(error)
+        replica.note_unstored("its options are invalid", error)
         return entry_options(0, tags)
 
 
 def encoded(replica: Replica, result: Any, options: EntryOptions | None, terms: Terms,
             is_write: bool = False) -> Row | None:
     """Returns the bytes of a loader's result and the options that it chose, or None if it has no value."""
-    value = bare(result)
-    chosen = _options_of(replica, result, is_write) if isinstance(result, Loaded) else None
+    value, chosen = result, None
+    if isinstance(result, Loaded):
+        value, chosen = result.value, _options_of(replica, result, is_write)
     if value is NO_ROW or value is None and not replica.stores_none:
         return None
-    empty_ttl = options.empty_ttl if options and options.empty_ttl is not None else replica.empty_ttl
-    if value is None and empty_ttl:
-        if chosen is None:
+    if value is None:
+        empty_ttl = options.empty_ttl if options and options.empty_ttl is not None else replica.empty_ttl
+        if empty_ttl and chosen is None:
             return None
         # A load without a value cannot choose options, so this None is stored as a value.
-        if chosen.ttl is None:
+        if empty_ttl and chosen and chosen.ttl is None:
             chosen = chosen._replace(ttl=empty_ttl)
     if terms.on_unstorable is None:
         return (terms.typed or replica.codec).encode(value), chosen
@@ -119,15 +118,36 @@ def refuses_unshared(replica: Replica) -> bool:
     return isinstance(replica.codec, (Msgpack, Json, Pickle))
 
 
+@functools.lru_cache(1024)
+def _only_tag(tag: str) -> EntryOptions:
+    return NO_OPTIONS._replace(tags=(tag,))
+
+
 def in_namespace(chosen: EntryOptions | None, options: EntryOptions | None, terms: Terms,
                  is_refresh: bool) -> EntryOptions | None:
     """Adds the namespace's tag to the options that a loader chose, unless the user's tags leave no room."""
+    if terms.namespace is None:
+        return chosen
+    if not (chosen or is_refresh or options and len(options.tags) >= TAGS_MAX):
+        return _only_tag(terms.namespace)
     own = chosen or NO_OPTIONS
     tags: set[Key] = set(map(as_bytes, own.tags + (options or NO_OPTIONS).tags))
     # A refresh that names no tags keeps those of the held entry.
-    if terms.namespace is None or len(tags) >= TAGS_MAX or is_refresh and not tags:
+    if len(tags) >= TAGS_MAX or is_refresh and not tags:
         return chosen
     return own._replace(tags=(*own.tags, terms.namespace))
+
+
+def unreadable(replica: Replica, key: Key, result: Any, terms: Terms) -> Any:
+    """Erases a fresh result that does not decode, and returns it as it is. Another load would not help."""
+    replica.discard(key)
+    replica.unshared_loads += 1
+    cause, kind = "the codec cannot decode what it has encoded", type(bare(result)).__name__
+    if terms.on_unstorable:
+        terms.on_unstorable(f"this {kind} is not cached, because {cause}. Such results are returned uncached")
+    else:
+        replica.note_unstored(cause, f"the {kind} of {_errors.shown(key)!r}")
+    return bare(result)
 
 
 def unstored(replica: Replica, result: Any, options: EntryOptions | None, terms: Terms) -> Any:

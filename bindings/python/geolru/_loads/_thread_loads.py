@@ -1,14 +1,14 @@
 """Runs blocking loaders: on the caller's thread, or on a background thread if they borrow nothing."""
 import asyncio
-import contextlib
+import contextvars
 import functools
-import inspect
 import threading
+import types
 from typing import Any
 
 from .. import _core
 from .._options import EntryOptions, Key
-from .._replica import MISSING
+from .._replica import MISSING, GreenCall
 from . import _task_loads, _terms
 from ._load import Load
 from ._terms import NO_ROW, Compute, Terms
@@ -22,23 +22,26 @@ class _ThreadLoad(Load):
             promise.abandon()
 
     def _run_in_background(self, promise: _core.Promise, is_awaited: bool) -> bool:
-        work = functools.partial(self.context.copy().run, self._run, promise, is_awaited)
+        work = functools.partial(self._context.copy().run, self._run, promise, is_awaited)
         return self.replica.process.run_in_background(work)
 
     def _run(self, promise: _core.Promise, is_awaited: bool) -> None:
         """If the loader is interrupted, one of the waiters loads instead."""
+        loading = self.loading(is_awaited)
         try:
-            with self.loading(is_awaited):
-                result = self.compute()
-                if inspect.iscoroutine(result):
-                    result.close()
-                    raise TypeError("geolru: the loader is a coroutine function; use "
-                                    "`await aget_or_load(...)`")
-                self.fulfil(promise, result)
+            loading.enter()
+            result = self.compute()
+            if type(result) is types.CoroutineType:
+                result.close()
+                raise TypeError("geolru: the loader is a coroutine function; use `await aget_or_load(...)`")
+            self.fulfil(promise, result)
         except Exception as error:
-            self.fail(promise, error)
+            if not self.fail(promise, error):
+                raise
         finally:
+            loading.is_active = False
             promise.abandon()
+            loading.leave()
 
     def _would_block_the_loader(self) -> bool:
         """Returns True if a task of this very thread loads the key."""
@@ -58,24 +61,48 @@ class _ThreadLoad(Load):
         return (self.replica.serves_stale if stale is None else stale > 0) and not self.needs_caller()
 
     def finish(self) -> Any:
-        if self.hit is not None and not self.needs_caller():
+        """A miss that gets its promise at once is uncontended, and needs none of the records of a wait."""
+        call, replica = self.call, self.replica
+        try:
+            if (self.hit is None and self.name not in replica.process.loads and not self._may_leave_early()
+                    and (promise := call.wait(0))):
+                self._run(promise, True)
+                if self._data is not None and call.has_loaded(self._data):
+                    return self._decoded(self._data)
+                replica.blocking(call).wait()
+                return self.outcome()
+            self._context: contextvars.Context = contextvars.copy_context()
+            if self.hit is None or self.needs_caller():
+                return self._wait()
             self.has_left = True
-            with self:
-                if self.replica.has_threads:  # Otherwise the refresh is dropped with the call.
-                    self.replica.refreshes.add(self)
-                    self.call.listen(self.replica.mailbox, self._refresh)
+            if replica.has_threads:  # Otherwise the refresh is dropped with the call.
+                replica.refreshes.add(self)
+                call.listen(replica.mailbox, self._refresh)
             return self.held()
-        with self, contextlib.closing(self.replica.blocking(self.call)) as events, self.waiting():
-            if self._would_block_the_loader():
+        finally:
+            self.leave()
+
+    def _wait(self) -> Any:
+        waiting, events = self.waiting(), self.replica.blocking(self.call)
+        try:
+            patience = waiting.enter()
+            runs_alone = self._would_block_the_loader()
+            while not runs_alone and (promise := events.wait(patience)) is not None:
+                if promise is False:
+                    waiting.check()
+                elif self._may_leave_early() and self._run_in_background(promise, True):
+                    self.call.detach()
+                else:
+                    self._run(promise, True)
+        finally:
+            waiting.is_active, self.has_left = False, True
+            if isinstance(events, GreenCall):
                 events.close()
-                return _terms.unstored(self.replica, self.compute(), self.options, self.terms)
-            try:
-                while promise := events.wait():
-                    if not (self._may_leave_early() and self._run_in_background(promise, True)):
-                        self._run(promise, True)
-            finally:
-                self.has_left = True
-            return self.outcome()
+            waiting.leave()
+        if runs_alone:
+            _core.close_call(self.call)
+            return _terms.unstored(self.replica, self.compute(), self.options, self.terms)
+        return self.outcome()
 
 
 def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: EntryOptions | None,
@@ -84,28 +111,38 @@ def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: EntryO
     if (replica := cache._for_read()).is_joining:
         replica.join((key,), options)
     begun = cache._begin_load(key, options, terms.decoder, terms.namespace, terms.reloads)
-    if type(begun) is not _core.Call and begun is not MISSING:
-        return begun
-    return complete(cache, key, compute, options, terms, begun, no_row)
+    try:
+        if type(begun) is not _core.Call and begun is not MISSING:
+            return begun
+        return complete(cache, key, compute, options, terms, begun, no_row)
+    except BaseException:
+        _core.close_call(begun)
+        raise
 
 
 def complete(cache: _core.Reader, key: Key, compute: Compute, options: EntryOptions | None, terms: Terms,
              value: Any, no_row: Any = None) -> Any:
     """Continues `get_or_load` from the result of `_begin_load`."""
     replica, has_erased = cache._own(), False
-    begin = functools.partial(cache._begin_load, key, options, terms.decoder, terms.namespace, terms.reloads)
-    while True:
-        if type(value) is _core.Call:
-            try:
-                value = _ThreadLoad(replica, value, key, compute, options, terms).finish()
-            except _core.Abandoned:
-                value = begin()
-            continue
-        # A second MISSING means that a program with another codec keeps writing the key.
-        if value is _terms.LOAD_ALONE or value is MISSING and has_erased:
-            value = _terms.unstored(replica, compute(), options, terms)
-        if value is not MISSING:
-            return no_row if value is NO_ROW else value
-        has_erased = True
-        replica.node.erase(key)
-        value = begin()
+    try:
+        while True:
+            if type(call := value) is _core.Call:
+                try:
+                    value = _ThreadLoad(replica, call, key, compute, options, terms).finish()
+                    continue
+                except _core.Abandoned:
+                    pass
+                finally:
+                    _core.close_call(call)
+            else:
+                # A second MISSING means that a program with another codec keeps writing the key.
+                if value is _terms.LOAD_ALONE or value is MISSING and has_erased:
+                    value = _terms.unstored(replica, compute(), options, terms)
+                if value is not MISSING:
+                    return no_row if value is NO_ROW else value
+                has_erased = True
+                replica.node.erase(key)
+            value = cache._begin_load(key, options, terms.decoder, terms.namespace, terms.reloads)
+    except BaseException:
+        _core.close_call(value)
+        raise
