@@ -74,10 +74,7 @@ void node_note_decode_miss(Node& node, Arguments arguments) {
 }
 
 Ref node_set(Node& node, Arguments arguments) {
-  const std::string_view key = key_of(arguments[0]);
-  const std::string_view value = bytes_of(arguments[1]);
-  SetOptions options = set_options_of(arguments[2]);
-  return node.write(value.size(), [&] { return node.cache().set(key, value, std::move(options)); });
+  return node.set(key_of(arguments[0]), bytes_of(arguments[1]), set_options_of(arguments[2]));
 }
 
 Ref node_set_many(Node& node, Arguments arguments) {

@@ -45,6 +45,9 @@ class Node {
   [[nodiscard]] Ref write(std::size_t bytes, Body body) {
     return confirmed(follows_ ? without_gil(body) : run_write(bytes, body));
   }
+  [[nodiscard]] Ref set(std::string_view key, std::string_view value, SetOptions options) {
+    return write(value.size(), [&] { return cache_->set(key, value, std::move(options)); });
+  }
 
   /// Called when a reopened cache has replaced this node, which then only finishes the calls under way.
   void retire() { is_retired_ = true; }

@@ -21,6 +21,7 @@ struct Reader {
   PyObject* replica;  // Possibly that of the parent process. Null until the first call.
   PyObject* node;     // The replica's `_core.Node`.
   PyObject* decode;   // Null if values are plain bytes.
+  PyObject* encode;
   bool is_msgpack;
   bool has_loader;
   bool may_join;  // False once the replica's `join_first` has said that no later read waits.
@@ -75,11 +76,40 @@ PyObject* decode_string(std::string_view document) {
   std::size_t size = is_short ? tag & 0x1fU : 0;
   for (const char byte : document.substr(1, width)) size = size << 8 | static_cast<unsigned char>(byte);
   const std::string_view body = document.substr(1 + width);
-  if (body.size() != size) return nullptr;
+  // A needlessly wide length is a mark; see `Msgpack.is_marked`.
+  if (body.size() != size || (width == 4 && size <= 0xffff)) return nullptr;
   PyObject* const decoded = is_binary ? PyBytes_FromStringAndSize(body.data(), std::ssize(body))
                                       : PyUnicode_DecodeUTF8(body.data(), std::ssize(body), nullptr);
   if (decoded == nullptr) PyErr_Clear();
   return decoded;
+}
+
+/// Returns the bytes that msgpack writes for a str or bytes of less than 64 KiB, and None for any other value.
+Ref encode_string(PyObject* value) {
+  const bool is_text = PyUnicode_CheckExact(value);
+  if ((!is_text && !PyBytes_CheckExact(value)) || PyObject_Size(value) > 0xffff) return Ref::none();
+  if (is_text && PyUnicode_AsUTF8AndSize(value, nullptr) == nullptr) {
+    PyErr_Clear();  // The codec words the refusal.
+    return Ref::none();
+  }
+  const std::string_view body = key_of(value);
+  if (body.size() > 0xffff) return Ref::none();
+  const bool is_short = is_text && body.size() < 32;
+  const int width = int{!is_short} + int{body.size() > 0xff};
+  const int wide_tag = (is_text ? 0xd8 : 0xc3) + width;
+  Ref document{PyBytes_FromStringAndSize(nullptr, 1 + width + std::ssize(body))};
+  char* out = PyBytes_AsString(document.get());
+  *out++ = static_cast<char>(is_short ? 0xa0 + std::ssize(body) : wide_tag);
+  for (int i = width - 1; i >= 0; --i) *out++ = static_cast<char>(body.size() >> (8 * i));
+  std::ranges::copy(body, out);
+  return document;
+}
+
+Ref pack_string(Arguments arguments) { return encode_string(arguments[0]); }
+
+Ref unpack_string(Arguments arguments) {
+  PyObject* const string = decode_string(bytes_of(arguments[0]));
+  return string != nullptr ? Ref{string} : Ref::none();
 }
 
 /// A stored value as a Python object.
@@ -182,6 +212,19 @@ PyObject* reader_begin_load(PyObject* self, PyObject* const* items, Py_ssize_t c
   });
 }
 
+/// Encodes and sets a value. The arguments are the key, the value and its options.
+PyObject* reader_set(PyObject* self, PyObject* const* items, Py_ssize_t count) {
+  return guarded([&] {
+    const Arguments arguments{items, count};
+    const Reader& reader = opened(self, false);
+    const Ref held = Ref::share(reader.node);
+    Ref data = reader.is_msgpack ? encode_string(arguments[1]) : Ref::none();
+    if (data.get() == Py_None) data = Ref{call_function(reader.encode, arguments[1])};
+    return Box<Node>::unwrap(held.get())
+        .set(key_of(arguments[0]), bytes_of(data.get()), set_options_of(arguments[2]));
+  });
+}
+
 /// Returns a member of the reader, after opening this process's node if necessary.
 template <PyObject* Reader::*member, bool is_read = false>
 PyObject* reader_opened(PyObject* self, PyObject*) {
@@ -193,11 +236,13 @@ PyObject* reader_node_for(PyObject* self, PyObject* key) {
 }
 
 int reader_init(PyObject* self, PyObject* arguments, PyObject*) {
+  PyObject* encode = nullptr;
   PyObject* decode = nullptr;
   int is_msgpack = 0;
   int has_loader = 0;
-  if (PyArg_ParseTuple(arguments, "Opp", &decode, &is_msgpack, &has_loader) == 0) return -1;
+  if (PyArg_ParseTuple(arguments, "OOpp", &encode, &decode, &is_msgpack, &has_loader) == 0) return -1;
   Reader& reader = reader_of(self);
+  replace(reader.encode, Py_NewRef(encode));
   replace(reader.decode, decode == Py_None ? nullptr : Py_NewRef(decode));
   reader.is_msgpack = is_msgpack != 0;
   reader.has_loader = has_loader != 0;
@@ -207,6 +252,7 @@ int reader_init(PyObject* self, PyObject* arguments, PyObject*) {
 int reader_traverse(PyObject* self, visitproc visit, void* arg) {
   Py_VISIT(reinterpret_cast<PyObject*>(Py_TYPE(self)));
   Py_VISIT(reader_of(self).replica);
+  Py_VISIT(reader_of(self).encode);
   Py_VISIT(reader_of(self).decode);
   return 0;
 }
@@ -214,6 +260,7 @@ int reader_traverse(PyObject* self, visitproc visit, void* arg) {
 int reader_clear(PyObject* self) {
   replace(reader_of(self).node, nullptr);
   replace(reader_of(self).replica, nullptr);
+  replace(reader_of(self).encode, nullptr);
   replace(reader_of(self).decode, nullptr);
   return 0;
 }
@@ -230,6 +277,7 @@ void reader_destroy(PyObject* self) {
 }  // namespace
 
 void define_reader(PyObject* module) {
+  add_functions(module, {entry<pack_string>("pack_string"), entry<unpack_string>("unpack_string")});
   static PyMethodDef methods[] = {
       {"get", as_c_function(&reader_get), METH_FASTCALL | METH_KEYWORDS,
        "get($self, key, default=None, *, type=None)\n--\n\n"
@@ -241,6 +289,7 @@ void define_reader(PyObject* module) {
        "returned if the loader finds no value, which is what its None means with `empty_ttl` or the raw "
        "codec."},
       {"_begin_load", as_c_function(&reader_begin_load), METH_FASTCALL, nullptr},
+      {"_set", as_c_function(&reader_set), METH_FASTCALL, nullptr},
       {"_node", reader_opened<&Reader::node>, METH_NOARGS, nullptr},
       {"_node_for", reader_node_for, METH_O, nullptr},
       {"_own", reader_opened<&Reader::replica>, METH_NOARGS, nullptr},

@@ -53,7 +53,8 @@ class Base(_core.Reader):
         self._uses: dict[_process.Process, Use] = {}
         self._subscriptions: list[Subscription] = []
         decode = None if isinstance(self._codec, _codecs.Raw) else self._codec.decode
-        _core.Reader.__init__(self, decode, isinstance(self._codec, _codecs.Msgpack), loader is not None)
+        _core.Reader.__init__(self, self._codec.encode, decode, isinstance(self._codec, _codecs.Msgpack),
+                              loader is not None)
         self._typed_codecs: dict[str, tuple[Any, Typed | None]] = {}
         caches[id(self)] = self
 

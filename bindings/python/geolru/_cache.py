@@ -1,4 +1,5 @@
 """The class Cache, with the calls that write and report. Its base classes have the others."""
+import functools
 import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
@@ -15,6 +16,8 @@ from ._signature import Constructible
 from ._watch import Subscription
 
 _SCAN_STEP = 1000
+
+_options_of_ttl = functools.lru_cache(256, typed=True)(entry_options)
 
 
 class Cache(Constructible, Reading, Loading, Atomic):
@@ -70,11 +73,14 @@ class Cache(Constructible, Reading, Loading, Atomic):
         or the encoded value longer than 8 MiB. With `type`, the value may be anything that a read with that
         `type` can rebuild.
         """
+        if not tags and refresh_after is None and stale_if_error is None and type is None:
+            if ttl is None or ttl.__hash__ is not None:
+                return self._set(key, value, None if ttl is None else _options_of_ttl(ttl))
         options = entry_options(ttl, tags, refresh_after, stale_if_error)
         return self._node().set(key, (self._typed(type) or self._codec).encode(value), options)
 
     def __setitem__(self, key: Key, value: Any) -> None:
-        self._node().set(key, self._codec.encode(value), None)
+        self._set(key, value, None)
 
     def set_many(self, entries: Mapping[K, Any] | Iterable[tuple[K, Any]], ttl: Duration | None = None, *,
                  tags: Tags = (), refresh_after: Duration | None = None,

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from .._loads import _borrowing
+from .._objects import PLAIN
 from .._options import NO_OPTIONS, EntryOptions, Key, as_tags
 from . import _functions, _keys, _keys_0_2
 
@@ -154,11 +155,13 @@ class Rules:
                 return f"{{geolru_receiver({parameter.name})}}"
             if ignored and parameter.kind == parameter.VAR_KEYWORD:
                 return f"{{geolru_key(geolru_kept({parameter.name}))}}"
-            return f"{{geolru_key({parameter.name})}}"
+            writer = f"geolru_ascii if geolru_type({parameter.name}) in geolru_plain else geolru_key"
+            return f"{{({writer})({parameter.name})}}"
 
         parts = ",".join(part(each) for each in self.parameters if each.name not in ignored)
         return self._compile(f"geolru_shortened(f'{{geolru_name}}({parts})')", geolru_name=name,
                              geolru_key=of_argument, geolru_receiver=of_receiver,
+                             geolru_ascii=ascii, geolru_type=type, geolru_plain=PLAIN,
                              geolru_kept=functools.partial(_without, ignored),
                              geolru_shortened=_keys_0_2.shortened)
 

@@ -5,6 +5,7 @@ Every other call goes through the library, so invalidation, expiry and refresh n
 """
 import collections
 import contextlib
+import functools
 import threading
 import time
 import weakref
@@ -29,13 +30,17 @@ class Shelf:
         self.rows: collections.OrderedDict[Any, Row] = collections.OrderedDict()
         self._cache = cache
         self._namespace = namespace
+        self._swept_in: object = None  # Stands for the process whose sweeper knows this shelf.
 
     def _add(self, name: object, row: Row) -> None:
         self.rows[name] = row
         while len(self.rows) > ROWS_MAX:
-            with contextlib.suppress(KeyError):
-                self.rows.popitem(last=False)
-        _Sweeper.current().watch(self)
+            try:
+                self.rows.popitem(False)
+            except KeyError:  # Another thread has dropped all rows.
+                break
+        if self._swept_in is not (process := _core.process_local()) and _Sweeper.current().watch(self):
+            self._swept_in = process
 
     def alias(self, call: tuple[Any, ...] | None, key: Key) -> None:
         if call is not None and (row := self.rows.get(key)):
@@ -50,7 +55,8 @@ class Shelf:
         if kept and _core.is_held(kept[0]) and _core.is_held(witness):  # A refresh is due or running.
             return kept[1]
         value = codec.decode(data)
-        self.drop(key)
+        if kept:
+            self.drop(key)
         self._add(key, [witness, value])
         return value
 
@@ -71,19 +77,8 @@ class ShelfCodec:
     """The codec of one call that the shelf could not answer."""
 
     def __init__(self, shelf: Shelf, key: Key, codec: Codec) -> None:
-        self._shelf = shelf
-        self._key = key
-        self._codec = codec
-
-    @property
-    def decoder(self) -> Callable[[bytes], Any]:
-        return self.decode
-
-    def encode(self, value: Any, /) -> bytes:
-        return self._codec.encode(value)
-
-    def decode(self, data: bytes, /) -> Any:
-        return self._shelf.decode(self._key, self._codec, data)
+        self.encode: Callable[[Any], bytes] = codec.encode
+        self.decode = self.decoder = functools.partial(shelf.decode, key, codec)
 
 
 class _Sweeper:
@@ -99,13 +94,15 @@ class _Sweeper:
         sweeper: _Sweeper = local.get("sweeper") or local.setdefault("sweeper", _Sweeper())
         return sweeper
 
-    def watch(self, shelf: Shelf) -> None:
+    def watch(self, shelf: Shelf) -> bool:
+        """Returns False if the thread could not start."""
         self._shelves[id(shelf)] = shelf
         if not _process.is_uwsgi_master() and self._starting.acquire(blocking=False):
             try:
                 threading.Thread(target=self._run, name="geolru-shelf", daemon=True).start()
             except RuntimeError:  # The interpreter is exiting, or has too many threads.
                 self._starting.release()
+        return self._starting.locked()
 
     def _sweep(self) -> None:
         for reference in self._shelves.valuerefs():

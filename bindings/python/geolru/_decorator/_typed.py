@@ -14,6 +14,7 @@ from typing import Any
 
 from .. import _envelope
 from .._codecs import Json, Msgpack
+from .._core import pack_string, unpack_string
 from .._envelope import REBUILT, TAGGED
 from .._errors import attempt, raise_unless_repeated
 from .._warnings import Once
@@ -37,6 +38,7 @@ class Typed:
         self._find_type = find_type
         self._warn = warn
         self._obstacle = "it has no return annotation or type= other than Any; add one"
+        self._verbatim: tuple[type, ...] = ()  # Results of these types come back the same without a check.
 
     @functools.cached_property
     def _kind(self) -> Any:
@@ -50,6 +52,8 @@ class Typed:
         if kind is not Any:
             self._obstacle = (f"it cannot be rebuilt as {kind}; check the annotation or type=, or choose a "
                               "codec")
+        if isinstance(self._codec, Msgpack):
+            self._verbatim = tuple(each for each in (str, bytes, int, float, bool) if kind in (each, Any))
         return kind
 
     @functools.cached_property
@@ -76,6 +80,8 @@ class Typed:
         return None if self._kind is Any else self.decode
 
     def decode(self, data: bytes, /) -> Any:
+        if self._verbatim and type(string := unpack_string(data)) in self._verbatim:
+            return string
         if self._kind is Any:
             return self._codec.decode(data)
         rebuild, shape = self._rebuild, self._shape
@@ -139,6 +145,9 @@ class Typed:
         return None
 
     def encode(self, value: Any, /) -> bytes:
+        if type(value) in self._verbatim:
+            if data := pack_string(value) or attempt(self._codec.encode, value):
+                return data
         if self._kind is not Any:
             if data := self._form(value):
                 return data
