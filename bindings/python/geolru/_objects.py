@@ -81,7 +81,7 @@ def fields_of(value: Any) -> dict[str, Any] | None:
     if is_attrs_class(kind):
         return {field.name: getattr(value, field.name) for field in kind.__attrs_attrs__}
     if is_model_class(kind):
-        fields = {name: each for name, each in value.__dict__.items() if not _is_derived(kind, name)}
+        fields = {name: each for name, each in value.__dict__.items() if not is_derived(kind, name)}
         return fields | (getattr(value, "__pydantic_extra__", None) or {})
     return None
 
@@ -100,7 +100,7 @@ def _is_library(kind: type) -> bool:
     return str(kind.__module__).partition(".")[0] in _LIBRARIES
 
 
-def _is_derived(kind: type, name: str) -> bool:
+def is_derived(kind: type, name: str) -> bool:
     return name in _BOOKKEEPING or type(getattr(kind, name, None)).__name__ == "cached_property"
 
 
@@ -130,4 +130,4 @@ def attributes_of(value: Any) -> dict[str, Any]:
                     with contextlib.suppress(AttributeError):
                         found[name] = slot.__get__(value)
     fields = (fields_of(value) or ()) if found else ()
-    return {name: each for name, each in found.items() if name not in fields and not _is_derived(kind, name)}
+    return {name: each for name, each in found.items() if name not in fields and not is_derived(kind, name)}

@@ -3,6 +3,7 @@ import collections
 import dataclasses
 import functools
 import inspect
+import weakref
 from collections.abc import Callable
 from typing import Any
 
@@ -13,7 +14,7 @@ from .._loads import _borrowing, _task_loads, _thread_loads
 from .._loads._terms import Refresh, Terms, borrowing_rule
 from .._methods import Bound, Method
 from .._options import NO_OPTIONS, EntryOptions, Key
-from . import _functions, _keys_0_2, _rules
+from . import _functions, _keys_0_2, _receivers, _rules
 from ._arguments import Completer
 from ._results import Results
 from ._rules import KeyRule, Rules, TagRule
@@ -61,6 +62,7 @@ class _Cached:
         self._owner: type | None = None
         self._warn = _warnings.Once(function, _warnings.AmbiguousKeyWarning)
         self.rules = Rules(function, choices.key, choices.ignore)
+        self._loader = _receivers.tracked(function, self._is_async) if self.rules.is_method else function
         self._key_of = _rules.with_version(self.rules.for_key(self._on_left_out), choices.version)
         self._options_of = self.rules.for_options(choices.options, choices.tags)
         self._typed = cache._make_typed(self._result_type, function)
@@ -78,6 +80,14 @@ class _Cached:
             cache, self._terms, Completer(self.rules.parameters, self.rules.unused(), self.rules.is_method),
             self._key_of, self.rules.for_key_of_0_2(), self._options_of or (lambda *_, **__: choices.options),
             [f"{name}(" for name in set(names)], self._shelf.drop)
+        self._has_namesake = bool(names) and not self._claim(namespace)
+
+    def _claim(self, name: str) -> bool:
+        """Returns False if another callable of this cache derives the same keys."""
+        function, own = self._function, _functions.identity_of(self._function)
+        reference = weakref.ref(function) if type(function).__weakrefoffset__ else lambda: None
+        identity, first = self._cache._callables.setdefault((name, self._choices.version), (own, reference))
+        return identity == own or first() is function
 
     def note_owner(self, owner: type) -> None:
         self._owner = owner
@@ -96,10 +106,13 @@ class _Cached:
         """Called at the first call, when the closure and the names in the annotation have their values."""
         if self._choices.key is None and (text := _functions.hidden_inputs(self._function)):
             self._warn(text)
+        if self._has_namesake:
+            self._warn("another cached callable has the same name, such as a second wrapper of one function, "
+                       "so the two share their results; pass key= or version= to cached()")
         return self._terms.decoder
 
     def _blocking(self) -> Any:
-        cache, function, terms, namespace = self._cache, self._function, self._terms, self._terms.namespace
+        cache, function, terms, namespace = self._cache, self._loader, self._terms, self._terms.namespace
         key_of, options_of, options = self._key_of, self._options_of, self._choices.options
         decoder: Any = MISSING
 
@@ -125,7 +138,7 @@ class _Cached:
         return call
 
     def _asynchronous(self) -> Any:
-        cache, function, terms = self._cache, self._function, self._terms
+        cache, function, terms = self._cache, self._loader, self._terms
         key_of, options_of, options = self._key_of, self._options_of, self._choices.options
         prepare = functools.cache(self._prepare)
 
@@ -142,7 +155,7 @@ class _Cached:
         """Calls `get_or_load` with other terms. For a coroutine function, the result must be awaited."""
         options = self._options_of(*args, **kwargs) if self._options_of else self._choices.options
         get_or_load: Any = _task_loads.get_or_load if self._is_async else _thread_loads.get_or_load
-        return get_or_load(self._cache, key, functools.partial(self._function, *args, **kwargs), options, terms)
+        return get_or_load(self._cache, key, functools.partial(self._loader, *args, **kwargs), options, terms)
 
     def _refreshing(self) -> Any:
         def refresh(*args: Any, **kwargs: Any) -> Any:

@@ -7,17 +7,16 @@ import collections
 import dataclasses
 import decimal
 import enum
-import functools
 import threading
 import uuid
 import weakref
 from collections.abc import Callable, Mapping, Set
-from typing import Any, NamedTuple
+from typing import Any
 
 from .. import _objects
 from .._errors import attempt
 from .._objects import INFRASTRUCTURE, PLAIN, SCALARS, SHOWN_AS_TEXT
-from . import _keys_0_2
+from . import _keys_0_2, _receivers
 from ._keys_0_2 import name_of, shortened
 
 _PADDING_MAX = 64
@@ -53,16 +52,6 @@ def _set_by_post_init(kind: type) -> tuple[str, ...]:
     return (*code.co_names, *code.co_consts)
 
 
-class _Receiver(NamedTuple):
-    """The attributes of a method's `self`, as they were at its first cached call."""
-
-    text: str
-    is_whole: bool  # Otherwise the text follows that of the content, such as the fields of a dataclass.
-    left_out: list[str]
-    reference: weakref.ref[Any] | None = None
-
-
-_receivers: dict[int, _Receiver] = {}
 # The database from which the first row of each class came.
 _databases: weakref.WeakKeyDictionary[type, object] = weakref.WeakKeyDictionary()
 
@@ -78,7 +67,7 @@ class KeyWriter:
         """Raises TypeError for a value whose identity is unknown."""
         if type(value) in PLAIN:
             return ascii(value)
-        return self._identity(value) or self._content(value) + self._own_attributes(value)
+        return self._identity(value) or self._content(value) + self._own_attributes(value)[0]
 
     def _identity(self, value: Any) -> str | None:
         """Returns the text of a value that has a name or a primary key."""
@@ -145,16 +134,16 @@ class KeyWriter:
         is_ordered = isinstance(mapping, collections.OrderedDict)
         return "{" + ",".join(entries if is_ordered else sorted(entries)) + "}"
 
-    def _own_attributes(self, value: Any) -> str:
-        """Returns the text of what a subclass adds to the content."""
+    def _own_attributes(self, value: Any) -> tuple[str, dict[str, str]]:
+        """Returns the text of what a subclass adds to the content, and the parts of that text."""
         kind = value.__class__
         if kind in (tuple, list, dict) or not (attributes := _objects.attributes_of(value)):
-            return ""
+            return "", {}
         derived = _set_by_post_init(kind)
         parts = self._attributes(value, {
             name: each for name, each in attributes.items()
             if name not in derived and not attempt(_holds_the_items, value, each)})
-        return f"+{name_of(kind)}<{','.join(parts.values())}>" if parts else ""
+        return f"+{name_of(kind)}<{','.join(parts.values())}>" if parts else "", parts
 
     def _attributes(self, owner: Any, attributes: Mapping[str, Any]) -> dict[str, str]:
         opened = vars(self._open).setdefault("ids", set())
@@ -182,9 +171,11 @@ class KeyWriter:
         """Returns the text of a method's `self`, which may be any object.
 
         An ordinary object is known by its class and by those attributes that have a key or an `id`. They are
-        read once, so that counters do not change the key.
+        read once, so that counters do not change the key. A later change is reported as left out.
         """
-        known, content = _receivers.get(id(receiver)), ""
+        known, content = _receivers.known.get(id(receiver)), ""
+        if known:
+            known.check(receiver)
         if not (known and known.is_whole):
             try:
                 if text := self._identity(receiver):
@@ -199,27 +190,28 @@ class KeyWriter:
             self._on_left_out(description)
         return content + known.text
 
-    def _ordinary(self, receiver: Any) -> str:
-        state = object.__getstate__(receiver)  # type: ignore[attr-defined]
-        attributes = {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else state or {}
+    def _ordinary(self, receiver: Any) -> tuple[str, dict[str, str]]:
+        attributes = _receivers.state_of(receiver)
         parts, kind = self._attributes(receiver, attributes), type(receiver)
         is_identified = any(_may_identify(attributes[name]) for name in parts)
         is_complete = parts and len(parts) == len(attributes)
         if hasattr(kind, "__getattr__") and not is_identified and not is_complete:
             self._on_left_out(f"what {kind.__name__}.__getattr__ provides, so instances share no results")
-            return f"{name_of(kind)}<#{uuid.uuid4().hex}>"
-        return shortened(f"{name_of(kind)}<{','.join(parts.values())}>")
+            return f"{name_of(kind)}<#{uuid.uuid4().hex}>", parts
+        return shortened(f"{name_of(kind)}<{','.join(parts.values())}>"), parts
 
 
-def _read_once(receiver: Any, is_whole: bool) -> _Receiver:
+_QUIET = KeyWriter()
+
+
+def _read_once(receiver: Any, is_whole: bool) -> _receivers.Receiver:
     left_out: list[str] = []
     writer = KeyWriter(left_out.append)
-    text = writer._ordinary(receiver) if is_whole else writer._own_attributes(receiver)
-    known = _Receiver(text, is_whole, left_out)
+    text, parts = writer._ordinary(receiver) if is_whole else writer._own_attributes(receiver)
+    known = _receivers.Receiver(text, parts, is_whole, left_out)
     # A row without a primary key gets one at its flush.
     if type(receiver).__weakrefoffset__ and not _objects.is_row(receiver):
-        reference = weakref.ref(receiver, functools.partial(_receivers.pop, id(receiver)))
-        _receivers[id(receiver)] = known._replace(reference=reference)
+        known.remember(receiver, _QUIET._attributes)
         attempt(_keys_0_2.of_receiver, receiver)  # It remembers the attributes of this moment, too.
     return known
 
