@@ -214,7 +214,7 @@ class _Cached:
 
 
 def decorate(cache: Base, choices: Choices, target: Any) -> Any:
-    function = target.__func__ if isinstance(target, (classmethod, staticmethod)) else target
+    function = target.__func__ if isinstance(target, (classmethod, staticmethod, Method)) else target
     if not callable(function):
         raise TypeError(f"geolru: cached() got {target!r} instead of a function; name the options, as in "
                         "cached(ttl=60)")
@@ -223,9 +223,9 @@ def decorate(cache: Base, choices: Choices, target: Any) -> Any:
     if choices.key is None and inspect.ismethod(function):
         return Bound(_Cached(cache, choices, function.__func__).wrapper(), function.__self__)
     cached = _Cached(cache, choices, function)
-    if isinstance(target, staticmethod) and not isinstance(target, Method):
+    if isinstance(target, staticmethod):
         return staticmethod(cached.wrapper())
-    is_class_method = isinstance(target, classmethod) or getattr(target, "_is_class_method", False)
+    is_class_method = isinstance(target, classmethod)
     if cached.rules.is_method or is_class_method:
         return Method(cached.wrapper(), is_class_method, cached.note_owner)
     return cached.wrapper()
