@@ -1,11 +1,12 @@
 """Codecs turn values into the bytes that nodes exchange, and back."""
+import functools
 import json
 import pickle
 import threading
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from . import _envelope
+from . import _envelope, _objects
 
 
 class Codec(Protocol):
@@ -43,13 +44,14 @@ class Msgpack:
         except ImportError as error:
             raise ImportError('geolru: the default codec needs the package msgpack; install it, or choose '
                               'codec="json", "raw" or "pickle"') from error
-        self._packer_type = msgpack.Packer
+        self._make_packer = functools.partial(msgpack.Packer, use_bin_type=True, datetime=True,
+                                              default=_objects.unfrozen)
         self._unpack: Callable[..., Any] = msgpack.unpackb
         self._idle = threading.local()  # Each thread reuses a packer, since making one costs a large buffer.
 
     def encode(self, value: Any, /) -> bytes:
         # The packer is taken out while it works, because a value's own code may use the cache again.
-        packer = vars(self._idle).pop("packer", None) or self._packer_type(use_bin_type=True, datetime=True)
+        packer = vars(self._idle).pop("packer", None) or self._make_packer()
         try:
             data: bytes = packer.pack(value)
         except (TypeError, ValueError, OverflowError, RecursionError) as error:

@@ -51,6 +51,18 @@ def is_secret_class(kind: Any) -> bool:
         base.__module__.startswith("pydantic") for base in getattr(kind, "__mro__", ()))
 
 
+def real_class(kind: Any) -> Any:
+    """Returns `date` or `datetime` for the subclass that freezegun puts in its place."""
+    return kind.__base__ if getattr(kind, "__module__", None) == "freezegun.api" else kind
+
+
+def unfrozen(value: Any) -> Any:
+    """Returns the real date or datetime for one of freezegun, and any other value as it is."""
+    if type(value).__module__ != "freezegun.api":
+        return value
+    return real_class(type(value))(*value.__reduce_ex__(4)[1])
+
+
 def is_row(value: Any) -> bool:
     """Returns True for an object that SQLAlchemy maps to a table."""
     return hasattr(value.__class__, "_sa_class_manager")

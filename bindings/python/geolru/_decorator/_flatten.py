@@ -88,6 +88,7 @@ class Flattener:
         kind = type(value)
         if value is None or kind in _objects.SCALARS:
             return value
+        kind = type(value := _objects.unfrozen(value))
         if isinstance(value, enum.Enum):
             self.has_numbered_member |= _shapes.is_numbered(type(value))  # type: ignore
             return self.flatten(value.value)
@@ -160,6 +161,8 @@ def is_same(fresh: Any, back: Any, exactly: bool = True) -> bool:
         return True
     if type(fresh) in (str, bytes, int):
         return type(fresh) is type(back) and bool(fresh == back)
+    if isinstance(fresh, datetime.date):
+        fresh, back = _objects.unfrozen(fresh), _objects.unfrozen(back)
     is_container = isinstance(fresh, (*_objects.COLLECTIONS, Mapping))
     if type(fresh) is not type(back) and (exactly or not is_container):
         return False

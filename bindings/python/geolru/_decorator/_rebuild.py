@@ -77,13 +77,14 @@ def _substituted(hint: Any, given: dict[Any, Any]) -> Any:
 
 
 def _parser(kind: Any) -> Rebuild:
+    kind = _objects.real_class(kind)
     parse = _envelope.PARSERS.get(kind) or getattr(kind, "fromisoformat", kind)
     stored = _ARRAYS if kind is datetime.timedelta else (str,)
 
     def rebuild(plain: Any) -> Any:
         if type(plain) in stored:
             return parse(plain)
-        return _checked(plain, kind)
+        return _checked(_objects.unfrozen(plain), kind)
     return rebuild
 
 

@@ -85,7 +85,7 @@ class Shape:
             return "|".join(self._text(each, names) for each in arguments if each not in (type(None), Loaded))
         if origin:
             return self._text(origin, names) + str([self._text(each, names) for each in arguments])
-        name = str(getattr(kind, "__name__", type(kind).__name__))
+        name = str(getattr(_objects.real_class(kind), "__name__", type(kind).__name__))
         is_alias = type(kind).__name__ == "TypeAliasType"
         if not (is_alias or isinstance(kind, type)) or kind in self._seen:
             return name
