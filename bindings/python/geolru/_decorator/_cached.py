@@ -176,11 +176,11 @@ class _Cached:
             rows = collections.OrderedDict()  # The library must see each hit, to choose those that it checks.
         follows_arguments = not callable(self._choices.key) and self.rules.has_constant_defaults()
         prepare = functools.cache(self._prepare)
-        codec, other_terms = self._typed or cache._codec, self._terms[1:]
+        codec, rest = self._typed or cache._codec, self._terms[1:]
 
         def load(key: Key, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
             prepare()
-            return self._load(key, args, kwargs, Terms(ShelfCodec(shelf, key, codec), *other_terms))
+            return self._load(key, args, kwargs, tuple.__new__(Terms, (ShelfCodec(shelf, key, codec),) + rest))
 
         def call(*args: Any, **kwargs: Any) -> Any:
             if (value := reuse_call(rows, args, kwargs, unused)) is not MISSING:

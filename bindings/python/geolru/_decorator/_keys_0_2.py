@@ -20,7 +20,7 @@ from .._errors import attempt
 _PLAIN = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 _SHOWN_AS_TEXT = (datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, fractions.Fraction,
                   pathlib.PurePath, uuid.UUID)
-_LENGTH_MAX = 1024
+LENGTH_MAX = 1024
 
 
 def name_of(thing: Any) -> str:
@@ -105,6 +105,6 @@ def of_receiver(receiver: Any) -> str:
 
 def shortened(key: str) -> str:
     """Replaces the end of a long key with a hash of the whole."""
-    if len(key) <= _LENGTH_MAX:
+    if len(key) <= LENGTH_MAX:
         return key
     return f"{key[:128]}#{hashlib.sha256(key.encode('utf-8', 'surrogatepass')).hexdigest()}"

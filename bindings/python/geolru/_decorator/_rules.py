@@ -159,7 +159,9 @@ class Rules:
             return f"{{({writer})({parameter.name})}}"
 
         parts = ",".join(part(each) for each in self.parameters if each.name not in ignored)
-        return self._compile(f"geolru_shortened(f'{{geolru_name}}({parts})')", geolru_name=name,
+        is_short = f"geolru_len(geolru_text := f'{{geolru_name}}({parts})') <= {_keys_0_2.LENGTH_MAX}"
+        return self._compile(f"geolru_text if {is_short} else geolru_shortened(geolru_text)",
+                             geolru_name=name, geolru_len=len,
                              geolru_key=of_argument, geolru_receiver=of_receiver,
                              geolru_ascii=ascii, geolru_type=type, geolru_plain=PLAIN,
                              geolru_kept=functools.partial(_without, ignored),

@@ -76,6 +76,8 @@ class Shelf:
 class ShelfCodec:
     """The codec of one call that the shelf could not answer."""
 
+    verbatim: tuple[type, ...] = ()
+
     def __init__(self, shelf: Shelf, key: Key, codec: Codec) -> None:
         self.encode: Callable[[Any], bytes] = codec.encode
         self.decode = self.decoder = functools.partial(shelf.decode, key, codec)

@@ -38,7 +38,7 @@ class Typed:
         self._find_type = find_type
         self._warn = warn
         self._obstacle = "it has no return annotation or type= other than Any; add one"
-        self._verbatim: tuple[type, ...] = ()  # Results of these types come back the same without a check.
+        self.verbatim: tuple[type, ...] = ()  # Results of these types come back the same without a check.
 
     @functools.cached_property
     def _kind(self) -> Any:
@@ -53,7 +53,7 @@ class Typed:
             self._obstacle = (f"it cannot be rebuilt as {kind}; check the annotation or type=, or choose a "
                               "codec")
         if isinstance(self._codec, Msgpack):
-            self._verbatim = tuple(each for each in (str, bytes, int, float, bool) if kind in (each, Any))
+            self.verbatim = tuple(each for each in (str, bytes, int, float, bool) if kind in (each, Any))
         return kind
 
     @functools.cached_property
@@ -80,7 +80,7 @@ class Typed:
         return None if self._kind is Any else self.decode
 
     def decode(self, data: bytes, /) -> Any:
-        if self._verbatim and type(string := unpack_string(data)) in self._verbatim:
+        if self.verbatim and type(string := unpack_string(data)) in self.verbatim:
             return string
         if self._kind is Any:
             return self._codec.decode(data)
@@ -145,7 +145,7 @@ class Typed:
         return None
 
     def encode(self, value: Any, /) -> bytes:
-        if type(value) in self._verbatim:
+        if type(value) in self.verbatim:
             if data := pack_string(value) or attempt(self._codec.encode, value):
                 return data
         if self._kind is not Any:

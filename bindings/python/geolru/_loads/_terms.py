@@ -30,6 +30,8 @@ class Unstorable(Exception):
 
 
 class ResultCodec(Codec, Protocol):
+    verbatim: tuple[type, ...]  # A fresh result of one of these types need not be decoded.
+
     @property
     def decoder(self) -> Callable[[bytes], Any] | None:
         """Returns the function that decodes a hit, or None if the cache's own codec does."""

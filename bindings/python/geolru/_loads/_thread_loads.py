@@ -68,7 +68,8 @@ class _ThreadLoad(Load):
                     and (promise := call.wait(0))):
                 self._run(promise, True)
                 if self._data is not None and call.has_loaded(self._data):
-                    return self._decoded(self._data)
+                    is_verbatim = (typed := self.terms.typed) and type(self._result) in typed.verbatim
+                    return self._result if is_verbatim else self._decoded(self._data)
                 replica.blocking(call).wait()
                 return self.outcome()
             self._context: contextvars.Context = contextvars.copy_context()
