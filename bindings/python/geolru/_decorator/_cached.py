@@ -85,7 +85,7 @@ class _Cached:
     def _claim(self, name: str) -> bool:
         """Returns False if another callable of this cache derives the same keys."""
         function, own = self._function, _functions.identity_of(self._function)
-        reference = weakref.ref(function) if type(function).__weakrefoffset__ else lambda: None
+        reference: Any = weakref.ref(function) if type(function).__weakrefoffset__ else lambda: None
         identity, first = self._cache._callables.setdefault((name, self._choices.version), (own, reference))
         return identity == own or first() is function
 

@@ -98,7 +98,7 @@ class Waiting(_Record):
 
     def _is_circular(self, needs_proof: bool) -> bool:
         records: list[_Record | None] = [self]
-        seen = set()
+        seen: set[_Record] = set()
         while records:
             if (record := records.pop()) is self and seen:
                 return True
