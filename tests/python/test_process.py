@@ -32,7 +32,7 @@ def test_ctrl_c_interrupts_every_wait():
         while waiting_in:
             signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
             threading.Event().wait(0.02)
-    waiting_in = ["wait_ready", "wait", "wait_applied", "finish", "select"]
+    waiting_in = ["wait_ready", "wait", "wait_applied", "_wait", "select"]
     signal.signal(signal.SIGINT, interrupt)
     threading.Thread(target=press_ctrl_c).start()
     for wait in waits:
