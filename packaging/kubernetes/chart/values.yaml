@@ -4,7 +4,7 @@ region: ""  # Required, such as eu-west.
 secret: ""  # Required, and equal in all regions. Make it with: openssl rand -base64 32
 seeds: []   # An address in each other region.
 
-password: ""       # Of Redis clients. By default it is derived from the secret.
+password: ""       # Of Redis clients. By default it is derived from the secret, so set it before you change that.
 otherPassword: ""  # A second accepted password, during a rotation.
 # The name of a Secret of your own, with the keys secret, password and other-password. The last may be empty.
 existingSecret: ""
@@ -12,12 +12,19 @@ existingSecret: ""
 image: registry.example/geolru-server:0.7.0  # Build it from packaging/kubernetes/Dockerfile.
 imagePullSecrets: []
 replicas: 3
-capacity: 4GiB  # Of each member. The memory limit, the volume and the grace period follow from it.
+capacity: 4GiB  # Of each member. The memory limit and the grace period follow from it.
 reserve: 220MiB
+# Such as 20Gi. By default an installation takes twice the sum of capacity and reserve, and an upgrade keeps the size.
+# Argo CD and `helm template` cannot look that up, so there set it before you change capacity or reserve.
+volumeSize: ""
 cpu: "1"  # A request without a limit, because a throttled member delays its neighbours' writes.
 storageClass: ""
 nodeSelector: {}
 tolerations: []
+podLabels: {}
+podAnnotations: {}
+extraVolumes: []  # For example, a Secret with the files of settings.client_tls_certificate and client_tls_key.
+extraVolumeMounts: []
 
 # A load balancer that other regions use as their seed. Annotate it as internal for your cloud.
 seedService:

@@ -1,13 +1,26 @@
-{{- range omit .Values "region" "secret" "seeds" "password" "otherPassword" "existingSecret" "image" "imagePullSecrets"
-  "replicas" "capacity" "reserve" "cpu" "storageClass" "nodeSelector" "tolerations" "seedService" "settings" "global" | keys }}
-{{- fail (printf "%s is no value of this chart; see values.yaml, and put the server's settings under settings" .) }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- /* The name must suit a service, and leave room for a hash in the pods' label controller-revision-hash. */}}
+{{- if not (or $installed (regexMatch "^[a-z][-a-z0-9]{0,51}$" .Release.Name)) }}
+{{- fail (printf "Kubernetes would refuse the release name %s; begin with a letter, and use at most 52 letters, digits and hyphens" .Release.Name) }}
 {{- end }}
 {{- $capacity := include "geolru.mib" .Values.capacity | int }}
 {{- $reserve := include "geolru.mib" .Values.reserve | int }}
+{{- /* Kubernetes refuses every change of volumeClaimTemplates, so the installed size stays. */}}
+{{- $snapshot := add $capacity $reserve }}
+{{- $derived := printf "%dMi" (mul 2 $snapshot) }}
+{{- $present := "" }}
+{{- with $installed }}{{ $present = (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}{{ end }}
+{{- $volume := coalesce .Values.volumeSize $present $derived | trimSuffix "B" }}
+{{- $growing := printf "To grow installed volumes, raise spec.resources.requests.storage of each PersistentVolumeClaim data-%[1]s-N with `kubectl -n %[2]s edit pvc`, run `kubectl -n %[2]s delete statefulset %[1]s --cascade=orphan`, which keeps the pods, and upgrade with the new volumeSize" .Release.Name .Release.Namespace }}
+{{- if lt (include "geolru.quantity" $volume | int64) $snapshot }}
+{{- fail (printf "a snapshot of capacity and reserve (%dMi) would not fit into volumes of %s; keep those values lower, or use a volumeSize of %s. %s" $snapshot $volume $derived $growing) }}
+{{- else if and $present (ne (include "geolru.quantity" $volume) (include "geolru.quantity" $present)) }}
+{{- fail (printf "an upgrade alone cannot change volumeSize; set it to %s to keep the present size. %s" $present $growing) }}
+{{- end }}
 {{- /* The manual's sum for a member, its followers and its Redis clients. */}}
 {{- $memory := add $capacity (div $capacity 5) $reserve 64 (div $capacity 3) 512 384 64 }}
 {{- $seeds := printf "%s-members.%s.svc" .Release.Name .Release.Namespace }}
-{{- with .Values.seeds }}{{ $seeds = print $seeds "," (include "geolru.value" .) }}{{ end }}
+{{- with .Values.seeds }}{{ $seeds = print $seeds "," (include "geolru.value" (list "seeds" .)) }}{{ end }}
 {{- $own := dict "region" (required "set region, such as eu-west" .Values.region) "seeds" $seeds
   "capacity_bytes" (printf "%dMiB" $capacity) "reserve_bytes" (printf "%dMiB" $reserve)
   "listen" ":7400" "bind" "*" "port" 6379 "http" ":9121" "snapshot_dir" "/var/lib/geolru/snapshot"
@@ -16,7 +29,7 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "geolru.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
@@ -24,15 +37,15 @@ spec:
   # After a full stop, the snapshots are served only once all pods are back.
   podManagementPolicy: Parallel
   # DNS answers are cached for 30 s. With this pause, a new pod always finds its predecessor in the update.
+  # Before Kubernetes 1.34, the policy Parallel ignores it.
   minReadySeconds: 35
   selector:
     matchLabels: {{- include "geolru.labels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "geolru.labels" . | nindent 8 }}
-      annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "9121"
+      labels: {{- merge (include "geolru.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      {{- $scraping := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9121" }}
+      annotations: {{- mergeOverwrite $scraping (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       # A member drains for up to 10 s, and then writes its snapshot.
       terminationGracePeriodSeconds: {{ add 30 (div $capacity 64) }}
@@ -73,8 +86,9 @@ spec:
             {{- range $name, $value := .Values.settings }}
             {{- if hasKey $own $name }}{{ fail (printf "the chart sets settings.%s itself; see values.yaml" $name) }}{{ end }}
             {{- end }}
-            {{- range $name, $value := merge (dict) $own .Values.settings }}
-            - {name: GEOLRU_{{ upper $name | replace "-" "_" }}, value: {{ include "geolru.value" $value | quote }}}
+            {{- /* Kubernetes would expand a single dollar sign. */}}
+            {{- range $name, $value := merge (dict) $own (.Values.settings | default dict) }}
+            - {name: GEOLRU_{{ upper $name | replace "-" "_" }}, value: {{ include "geolru.value" (list $name $value) | replace "$" "$$" | quote }}}
             {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
@@ -105,9 +119,11 @@ spec:
           volumeMounts:
             - {name: secret, mountPath: /etc/geolru, readOnly: true}
             - {name: data, mountPath: /var/lib/geolru}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: secret
           secret: {secretName: {{ .Values.existingSecret | default .Release.Name | quote }}, defaultMode: 0440}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
@@ -116,12 +132,12 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: {storage: {{ mul 2 (add $capacity $reserve) }}Mi}
+          requests: {storage: {{ $present | default $volume | quote }}}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "geolru.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1

@@ -1,10 +1,22 @@
 {{- if not .Values.existingSecret }}
+{{- range $name, $key := dict "secret" "secret" "password" "password" "otherPassword" "other-password" }}
+{{- $value := get $.Values $name }}
+{{- /* Only --set yields an int64, and that keeps its digits. */}}
+{{- $isExact := or (kindIs "string" $value) (and $value (kindIs "int64" $value)) }}
+{{- $isUnset := or (kindIs "invalid" $value) (and (eq $name "otherPassword") (eq (toString $value) "false")) }}
+{{- if not (or $isExact $isUnset) }}
+{{- fail (printf "%s is no text, so YAML may have altered it; put it in quotes, or use --set-string. To keep what a running release uses, set it to the output of: %s" $name (include "geolru.reveal" (list $ $key))) }}
+{{- end }}
+{{- end }}
 {{- $secret := required "set secret to the output of `openssl rand -base64 32`, the same in all regions" .Values.secret | toString | trim }}
 {{- if lt (len $secret) 16 }}{{ fail "secret needs at least 16 bytes; use `openssl rand -base64 32`" }}{{ end }}
+{{- if and (contains "\n" $secret) (not .Values.password) }}
+{{- fail (print "a secret of several lines needs password, because the default password changes with the secret. To keep what a running release uses, set password to the output of: " (include "geolru.reveal" (list . "password"))) }}
+{{- end }}
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "geolru.labels" . | nindent 4 }}
 data:
   secret: {{ b64enc $secret | quote }}

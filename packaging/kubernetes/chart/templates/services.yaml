@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "geolru.labels" . | nindent 4 }}
 spec:
   selector: {{- include "geolru.labels" . | nindent 4 }}
