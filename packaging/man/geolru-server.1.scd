@@ -32,7 +32,8 @@ Each option is also a variable, such as *GEOLRU\_MAX\_CLIENTS*, and a key of the
 	Answer the requests already received, hand this node's keys to its neighbours, write the snapshot, and exit.
 
 *SIGHUP*
-	Read the certificates and the password files for clients again.
+	Read the certificates and the password files for clients again. A changed password file also applies without
+	this signal.
 
 # EXIT STATUS
 

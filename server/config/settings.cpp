@@ -6,6 +6,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <limits>
 #include <stdexcept>
@@ -109,10 +110,11 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
      }},
     {{"password", "TEXT", "Password of clients; other users of the machine can see a flag"},
      [](Settings& s, Text t) { s.password = read_credential(t); }},
-    {{"password_file", "PATH", "File whose first line is the password of clients; SIGHUP reloads it"},
+    {{"password_file", "PATH",
+      "File whose first line is the password of clients; read again when it changes"},
      [](Settings& s, Text t) { s.password_file = read_credential(t); }},
     {{"other_password_file", "PATH",
-      "File with a second accepted password, or an empty file; SIGHUP reloads it"},
+      "File with a second accepted password, or an empty file; read again when it changes"},
      [](Settings& s, Text t) { s.other_password_file = t; }},
     {{"auth_timeout", "TIME", "Time that a client has to send the password; 0 is no limit (10s)"},
      [](Settings& s, Text t) { s.auth_timeout = parse_duration(t); }},
@@ -265,12 +267,15 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
   }
 }
 
-bool read_password_files(Settings& settings) {
-  const std::string &first = settings.password_file, &second = settings.other_password_file;
-  std::string password = first.empty() ? settings.password : read_password("password_file", first, false);
-  settings.other_password = second.empty() ? "" : read_password("other_password_file", second, true);
-  settings.password = std::move(password);
-  return !first.empty() || !second.empty();
+void read_password_files(Settings& settings, bool skips_pipes) {
+  const auto is_due = [&](const std::string& path) {
+    std::error_code ignored;
+    return !path.empty() && !(skips_pipes && std::filesystem::is_other(path, ignored));
+  };
+  if (is_due(settings.password_file))
+    settings.password = read_password("password_file", settings.password_file, false);
+  if (is_due(settings.other_password_file))
+    settings.other_password = read_password("other_password_file", settings.other_password_file, true);
 }
 
 void complete(Settings& settings) {

@@ -74,9 +74,9 @@ struct SettingInfo {
 /// which names the setting, if it is unknown or a value cannot be parsed.
 void assign(Settings& settings, std::string_view name, std::span<const std::string> values);
 
-/// Reads the files of the passwords, and returns false if there is none. Throws std::invalid_argument, and then
-/// changes nothing.
-bool read_password_files(Settings& settings);
+/// Reads `password_file`, and then `other_password_file`. Throws std::invalid_argument at the first unusable
+/// file, whose password stays. `skips_pipes` leaves out pipes and devices, where a second read could block.
+void read_password_files(Settings& settings, bool skips_pipes = false);
 
 /// Reads the password files, and checks the settings against each other. Throws std::invalid_argument.
 void complete(Settings& settings);

@@ -267,6 +267,7 @@ void Server::on_tick() {
         session->publish("+switch-master", *message);
     }
   }
+  reload_passwords(false);
   warnings_.on_tick(node_.now);
   node_.services.flush_log.on_tick(node_.now);
 }
@@ -275,11 +276,24 @@ void Server::on_signal(int number) {
   update_clock();
   if (number != SIGHUP) return is_stopping() ? uv_stop(&loop_) : stop();
   reload_certificates();
+  reload_passwords(true);
+}
+
+void Server::reload_passwords(bool is_asked) {
+  Settings& settings = node_.settings;
+  if (settings.password_file.empty() && settings.other_password_file.empty()) return;
+  const std::pair before{settings.password, settings.other_password};
+  const std::string last_error = std::exchange(password_error_, {});
   try {
-    if (read_password_files(node_.settings)) log(LogLevel::info, "reloaded the passwords for clients");
+    read_password_files(settings, !is_asked);
   } catch (const std::invalid_argument& problem) {
-    log(LogLevel::error, std::string{problem.what()} + "; the previous passwords stay in use");
+    password_error_ = problem.what();
   }
+  const bool has_news = is_asked || password_error_ != last_error;
+  if (has_news && !password_error_.empty())
+    log(LogLevel::error, password_error_ + "; its previous password stays in use");
+  else if (has_news || before != std::pair{settings.password, settings.other_password})
+    log(LogLevel::info, "reloaded the passwords for clients");
 }
 
 void Server::reload_certificates() {

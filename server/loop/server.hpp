@@ -99,6 +99,8 @@ class Server {
   void on_tick();
   void end_turn();
   void end_doubts();
+  /// Logs each change and each new error once, and always logs the result if SIGHUP has asked for it.
+  void reload_passwords(bool is_asked);
   void reload_certificates();
   void stop();
 
@@ -124,6 +126,7 @@ class Server {
   ClientId last_id_ = 0;
   std::optional<Ms> stop_deadline_;
   bool has_logged_url_ = false;
+  std::string password_error_;  // Empty if the last reload succeeded.
   Failover failover_;
 
   std::vector<char> read_buffer_;

@@ -1,5 +1,6 @@
 """What an operator sees and does: the status, the warnings, the passwords, and the reports to systemd."""
 import contextlib
+import os
 import re
 import signal
 import socket
@@ -80,22 +81,44 @@ def test_a_misspelt_variable_gets_a_warning_and_the_url_is_ignored(world):
     assert status == 0 and "set GEOLRU_PASSWORD_FILE" in output and "URL" not in output
 
 
-def test_sighup_rotates_the_password(world):
-    files = [world.folder / "first", world.folder / "second"]
-    files[0].write_text("old\n")
-    files[1].write_text("\n")
-    server = world.start("--password-file", files[0], "--other-password-file", files[1])
+def accepted_by(server):
+    return {word for word in ("old", "new", "") if server.connect()("AUTH", word) == "OK"}
+
+
+def test_the_passwords_follow_their_files(world):
+    first, second = world.folder / "first", world.folder / "second"
+    first.write_text("old\n")
+    second.write_text("\n")
+    server = world.start("--password-file", first, "--other-password-file", second)
     linked = server.connect()
     linked("AUTH", "old")
-    both = {"old", "new"}
-    for first, second, accepted in ("old", "new", both), ("", "", both), ("new", "", {"new"}):
-        reloads = server.log().count("passwords")
-        files[0].write_text(first)
-        files[1].write_text(second)
-        server.process.send_signal(signal.SIGHUP)
-        eventually(lambda: server.log().count("passwords") > reloads, "the reload")
-        assert {word for word in ("old", "new", "") if server.connect()("AUTH", word) == "OK"} == accepted
+    second.write_text("new")
+    eventually(lambda: accepted_by(server) == {"old", "new"}, "the second password")
+    first.write_text("")
+    second.write_text("")
+    eventually(lambda: "must be the password" in server.log(), "the error")
+    first.unlink()
+    eventually(lambda: "cannot read" in server.log(), "the next error")
+    assert accepted_by(server) == {"old", "new"} and server.log().count("must be the password") == 1
+    first.write_text("new")
+    eventually(lambda: accepted_by(server) == {"new"}, "the end of the rotation")
+    reloads = server.log().count("reloaded")
+    server.process.send_signal(signal.SIGHUP)
+    eventually(lambda: server.log().count("reloaded") > reloads, "the answer to the signal")
+    second.unlink()
+    first.write_text("old")
+    eventually(lambda: accepted_by(server) == {"old"}, "a change beside a missing file")
     assert linked("PING") == "PONG"
+
+
+def test_a_password_from_a_pipe_is_read_once(world):
+    pipe, other = world.folder / "pipe", world.folder / "other"
+    os.mkfifo(pipe)
+    other.touch()
+    with Process(["sh", "-c", 'echo old >"$0"', pipe]):
+        server = world.start("--password-file", pipe, "--other-password-file", other)
+    other.write_text("new")
+    eventually(lambda: accepted_by(server) == {"old", "new"}, "the second password")
 
 
 def test_systemd_hears_why_a_start_waits_and_when_it_has_ended(world):
