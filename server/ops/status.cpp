@@ -4,9 +4,13 @@
 
 #include <algorithm>
 #include <array>
+#include <clocale>
 #include <cstdio>
+#include <cwchar>
 #include <filesystem>
+#include <iomanip>
 #include <set>
+#include <sstream>
 #include <tuple>
 
 #include <geolru/config.hpp>
@@ -21,13 +25,33 @@ using std::chrono::milliseconds;
 using Row = std::vector<std::string>;
 
 constexpr std::size_t screen_columns = 100;
+constexpr std::size_t unmatched_named_max = 10;
 
-/// Returns a name as a table cell. A name with spaces or bytes beyond printable ASCII is quoted and escaped, so
-/// that it cannot shift the columns or send commands to a terminal.
+/// Returns the columns that `text` fills in a terminal, or nullopt unless it is printable UTF-8.
+std::optional<std::size_t> columns_of(std::string_view text) {
+  static auto* const utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);  // Without it, only ASCII passes.
+  auto* const previous = uselocale(utf8);
+  std::size_t columns = 0;
+  for (std::mbstate_t state{}; !text.empty();) {
+    wchar_t c = 0;
+    const std::size_t bytes = std::mbrtowc(&c, text.data(), text.size(), &state);
+    const int width = c == 0 ? -1 : wcwidth(c);
+    // Unlike accents, these characters without a width are invisible, or reverse the direction of the line.
+    const bool is_hidden = width == 0 && (c == 0x61c || (c >= 0x2000 && c < 0x2070) || c >= 0xfeff);
+    if (bytes > text.size() || width < 0 || is_hidden) break;
+    columns += width;
+    text.remove_prefix(bytes);
+  }
+  uselocale(previous);
+  return text.empty() ? std::optional{columns} : std::nullopt;
+}
+
+/// Returns a name as a table cell. A name with spaces is quoted, and an unprintable one is escaped too, so that
+/// it cannot shift the columns or send commands to a terminal.
 std::string as_cell(std::string_view name) {
   if (name.empty()) return "-";
-  return std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; }) ? std::string{name}
-                                                                               : in_quotes(name);
+  if (!columns_of(name)) return in_quotes(name);
+  return name.find(' ') == name.npos ? std::string{name} : (std::ostringstream{} << std::quoted(name)).str();
 }
 
 std::string counted(std::size_t count, const std::string& noun) {
@@ -45,11 +69,12 @@ std::string size_text(std::size_t bytes) {
 std::string table_text(const std::vector<Row>& rows) {
   std::vector<std::size_t> widths(rows.front().size());
   for (const Row& row : rows)
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+    for (std::size_t i = 0; i < row.size(); ++i)
+      widths[i] = std::max(widths[i], columns_of(row[i]).value_or(0));
   std::string text = "\n";
   for (const Row& row : rows) {
     for (std::size_t i = 0; i + 1 < row.size(); ++i)
-      text.append(row[i]).append(widths[i] + 2 - row[i].size(), ' ');
+      text.append(row[i]).append(widths[i] + 2 - columns_of(row[i]).value_or(0), ' ');
     text += row.back() + '\n';
   }
   return text;
@@ -80,7 +105,7 @@ std::vector<Member> present_members(const Cache& cache) {
 }
 
 std::string members_text(const std::vector<Member>& members, const Options& options) {
-  std::vector<Row> rows{{"REGION", "ZONE", "NAME", "ADDRESS", "LAG", "CAPACITY", "STATE"}};
+  std::vector<Row> rows{{"REGION", "ZONE", "NAME", "ADDRESS", "ROUND TRIP", "LAG", "CAPACITY", "STATE"}};
   for (const Member& member : members) {
     std::string state{state_name(member.state)};
     if (member.self) state += ", this node";
@@ -92,8 +117,13 @@ std::string members_text(const std::vector<Member>& members, const Options& opti
     };
     if (std::ranges::count_if(members, is_namesake) > 1) state += ", duplicate name";
     const bool has_lag = member.lag_known && !member.self && member.state != MemberState::left;
+    const std::string round_trip = member.round_trip.count() != 0
+                                       ? std::to_string(member.round_trip.count()) + " ms"
+                                   : member.linked && has_lag ? "<1 ms"
+                                                              : "-";
     rows.push_back({as_cell(member.region), as_cell(member.zone), as_cell(member.name),
-                    as_cell(member.address), has_lag ? std::to_string(member.lag.count()) + " ms" : "-",
+                    as_cell(member.address), round_trip,
+                    has_lag ? "<=" + std::to_string(member.lag.count()) + " ms" : "-",
                     member.capacity_bytes != 0 ? size_text(member.capacity_bytes) : "-", state});
   }
   return table_text(rows);
@@ -187,13 +217,18 @@ std::string status_text(const Cache& cache, const Options& options) {
   }
   std::vector<Row> lists{{"LIST", "PREFIX", "MATCHES"}};
   std::set<std::string> unmatched;
+  std::string named;
   for (const auto& [list, prefix, matches] : cache.usage().prefixes) {
     lists.push_back({list, prefix_cell(prefix), std::to_string(matches)});
-    if (matches == 0 && stats.entries != 0 && unmatched.insert(prefix).second)
-      remarks += bullet(prefix_cell(prefix) + " of " + list +
-                        " has matched no key since this node started; if such keys are in "
-                        "use, compare it with their whole names, including any prefix that a client adds");
+    if (matches == 0 && stats.entries != 0 && unmatched.insert(prefix).second &&
+        unmatched.size() <= unmatched_named_max)
+      named += (named.empty() ? "" : ", ") + prefix_cell(prefix);
   }
+  if (unmatched.size() > unmatched_named_max) named += " and others";
+  if (!named.empty())
+    remarks += bullet(named +
+                      " matched no key since this node started; if such keys are in use, check their "
+                      "whole names, including any prefix that a client adds");
 
   std::string text = problems != 0 ? "DEGRADED: " + counted(problems, "problem") + ", "
                      : health.warm ? "OK: "

@@ -19,14 +19,23 @@ def url_of(server):
 
 def test_the_status_shows_members_and_lists_but_no_key(world):
     first, second = world.start_pair("--http", "any", "--zone", "zone one", "--secret", "a secret of 17 B.",
-                                     "--session-keys", "session:,sesion:")
+                                     "--session-keys", "crat:,sesion:,session:")
     second.connect()("SET", "session:hidden", 1)
     eventually(lambda: re.search(r"session_keys +session:\* +1\n", first.http("/status")[1]), "the match")
     text = eventually(lambda: re.match("(?s)OK: 2 members alive in 2 regions.*", first.http("/status")[1]))[0]
-    assert "unmatched prefixes: 1\n- sesion:* of session_keys has matched no key" in text
-    assert re.search(r'\neu +"zone one" .* 64.0 MiB +alive, this node\nus .* \d+ ms +64.0 MiB +alive\n', text)
+    assert "unmatched prefixes: 2\n- crat:*, sesion:* matched no key" in text
+    assert re.search(r'\neu +"zone one" .* - +- +64.0 MiB +alive, this node\n'
+                     r'us .* <?\d+ ms +<=\d+ ms +64.0 MiB +alive\n', text)
     assert not re.search("hidden|of 17 B|geolru://", text)
     assert f"Workers use {url_of(first)}\n" in first.connect()("GEOLRU.STATUS").decode()
+
+
+def test_the_status_prints_names_as_written_unless_they_could_mislead_a_terminal(world):
+    server = world.start("--region", "são-paulo", "--zone", "東京 1", "--name", "n",
+                         "--kept-keys", "a\u202e,b\udcc3,c\u0303,d\x1b")
+    text = server.connect()("GEOLRU.STATUS").decode()
+    assert "\nREGION     ZONE      NAME" in text and '\nsão-paulo  "東京 1"  n ' in text
+    assert all(cell in text for cell in (r'"a\xe2\x80\xae*"', r'"b\xc3*"', " c\u0303* ", r'"d\x1b*"'))
 
 
 def test_the_status_begins_with_the_problems(world):
