@@ -1,6 +1,7 @@
 #include "crdt/key_rules.hpp"
 
 #include <algorithm>
+#include <span>
 
 #include "crdt/max_ttls.hpp"
 #include "crdt/mix.hpp"
@@ -26,10 +27,9 @@ Amendment backdated(Hlc as_of, Ms lifetime, const EntryPlan& wish, WallMs now) {
 }  // namespace
 
 bool KeyRules::add(const std::string& prefix, KeyRule rule) {
-  if (std::ranges::count(items_, Item{prefix, rule}) != 0) return true;
   Row inherited = find(prefix) != nullptr ? *find(prefix) : Row{};
   if (rule != KeyRule::none && inherited.rule != KeyRule::none && inherited.rule_from == prefix.size())
-    return false;
+    return inherited.rule == rule;
   inherited.number = rows_.size();
   for (auto each = rows_.emplace(prefix, inherited).first;
        each != rows_.end() && each->first.starts_with(prefix); ++each) {
@@ -47,13 +47,16 @@ bool KeyRules::add(const std::string& prefix, KeyRule rule) {
   return true;
 }
 
+/// Indexes the last item. The others are indexed again only if it shortens the heads, so at most eight times.
 void KeyRules::index_heads() {
-  std::size_t shortest = sizeof(Head);
-  for (const auto& [prefix, row] : rows_) shortest = std::min(shortest, prefix.size());
-  head_mask_ = 0;
-  std::memset(&head_mask_, 0xff, shortest);
-  has_head_ = {};
-  for (const auto& [prefix, row] : rows_)
+  Head mask = 0;
+  std::memset(&mask, 0xff, std::min(sizeof(Head), items_.back().first.size()));
+  const bool is_shortest = items_.size() == 1 || mask < head_mask_;
+  if (is_shortest) {
+    head_mask_ = mask;
+    has_head_ = {};
+  }
+  for (const auto& [prefix, rule] : std::span{items_}.last(is_shortest ? items_.size() : 1))
     has_head_[slot_of((prefix + std::string(sizeof(Head), 0)).data())] = true;
 }
 

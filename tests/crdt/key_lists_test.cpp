@@ -22,5 +22,12 @@ TEST_CASE("key lists: the filter passes every listed key, and few others", "[key
   }
 }
 
+TEST_CASE("key lists: a shorter prefix leaves many earlier ones in the filter", "[key_rules]") {
+  KeyRules rules;
+  for (int i = 100'000; i >= 0; --i) rules.add(std::to_string(i) + ":", KeyRule::none);
+  for (int i = 0; i <= 100'000; i += 997) REQUIRE(rules.keeps(std::to_string(i) + ":session"));
+  CHECK_FALSE(rules.keeps("100001:session"));
+}
+
 }  // namespace
 }  // namespace geolru::crdt
