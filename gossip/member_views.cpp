@@ -42,7 +42,7 @@ Health MemberEngine::health(Now now) const {
   followers_.add_to(health, now);
   health.joining = is_joining(now);
   health.warm = sessions_.is_warm(now);
-  replication_.restoration.add_to(health);
+  replication_.restoration.add_to(health, now);
   deciding_.add_to(health, now);
   reserve_watch_.add_to(health);
   distance_watch_.add_to(health);

@@ -321,6 +321,41 @@ TEST_CASE("restart: serve_unconfirmed_snapshot serves after connect_timeout, but
   CHECK_FALSE(r.serves(1));
 }
 
+TEST_CASE("restart: a clock that is set back makes no witness of an empty peer", "[sim]") {
+  Restarts r{2};
+  for (const NodeId node : {0, 1}) r.world.set_wall(node, 8s, 0);
+  r.run(3s);
+  r.close(0);
+  r.erase_on(1);
+  r.world.crash(1);
+  r.start({0, 1});
+  for (const NodeId node : {0, 1}) r.world.set_clock(node, 0s, 0);
+  r.start({}, 40s);
+  REQUIRE(r.world.wall_error(0) < 1s);
+  const bool restarts_again = GENERATE(false, true);
+  if (restarts_again) {
+    r.close(0);
+    r.start({0});
+  }
+  r.start({2});
+  CHECK(r.reports_unconfirmed(0));
+}
+
+TEST_CASE("restart: a clock that is set forward does not make a stopped member count as running", "[sim]") {
+  Restarts r{3};
+  r.close(0);
+  r.run(10s);
+  r.close(1);
+  r.erase_on(2);
+  r.world.crash(2);
+  r.world.set_clock(0, -12s, 0);
+  r.start({0}, 1s);
+  r.world.set_clock(0, 0s, 0);
+  r.start({}, 30s);
+  r.start({1});
+  CHECK(r.reports_unconfirmed(0));
+}
+
 TEST_CASE("restart: the swarm restarts nodes from snapshots", "[sim]") {
   Faults faults = Faults::none(1);
   faults.nodes = faults.snapshots = 4;

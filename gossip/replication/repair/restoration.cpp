@@ -33,7 +33,7 @@ SavedState Restoration::save(Now now) {
   SavedState saved{.identity = options_.identity,
                    .closed = store_.clock().tick(now.wall),
                    .watermarks = cluster_.watermarks.all(),
-                   .down_since = unconfirmed_ ? restored().down_since : now.wall,
+                   .down_since = unconfirmed_ ? at_earliest(now, restored().down_since) : now.wall,
                    .was_confirmed = !unconfirmed_,
                    .included = {store_.self()},
                    .doubted_up_to = withheld_up_to(),
@@ -42,7 +42,7 @@ SavedState Restoration::save(Now now) {
   if (witness_since_) saved.witness_since = now.wall - (now.steady - *witness_since_);
   if (withholds() && !unconfirmed_->has_caught_up) {
     saved.doubted_up_to = restored().doubted_up_to;
-    saved.last_down_since = restored().last_down_since;
+    saved.last_down_since = at_earliest(now, restored().last_down_since);
     saved.continues_downtime = true;
   }
   std::set<Origin> awaited;
@@ -72,7 +72,7 @@ SavedState Restoration::save(Now now) {
   return saved;
 }
 
-void Restoration::add_to(Health& health) const {
+void Restoration::add_to(Health& health, Now now) const {
   if (!withholds()) return;
   // Readiness probes ask for `warm`. A member that never returns must not keep all others out of service.
   if (!unconfirmed_->is_overdue) health.warm = false;
@@ -80,17 +80,29 @@ void Restoration::add_to(Health& health) const {
       health.problems, "snapshot_unconfirmed",
       "the values of the snapshot are not served until this node has caught up from a peer that "
       "ran during its downtime, or ",
-      runs_missing() == 0
+      runs_missing(now) == 0
           ? Words{"from the members that have come back; wait for that"}
-          : Words{runs_missing(), " more former members have come back from their snapshots; start those"},
+          : Words{runs_missing(now), " more former members have come back from their snapshots; start those"},
       ", or set serve_unconfirmed_snapshot");
 }
 
+/// Returns how far the wall time has been set forward since the start.
+Ms Restoration::clock_correction(Now now) const {
+  return (now.wall - started_.wall) - (now.steady - started_.steady);
+}
+
+/// Converts a time of the snapshot to the present clock. An error that was corrected since the start may or may not
+/// be in that time, so the earlier reading counts.
+WallMs Restoration::at_earliest(Now now, WallMs saved) const {
+  return saved + std::min(clock_correction(now), Ms{0});
+}
+
 /// Returns the number of runs that must still return for a confirmation without a witness.
-std::size_t Restoration::runs_missing() const {
+std::size_t Restoration::runs_missing(Now now) const {
   // A run whose watermark has passed the start of this node was running then, so it has nothing to return
   // from. The margin excludes a run with a fast clock that closed just before.
-  const Hlc running = Hlc::at(started_.wall + store_.options().max_drift);
+  const Hlc running =
+      Hlc::at(started_.wall + std::max(clock_correction(now), Ms{0}) + store_.options().max_drift);
   return static_cast<std::size_t>(std::ranges::count_if(awaited_, [&](Origin run) {
     return run != store_.self() && !included_.contains(run) && cluster_.watermarks.of(run) < running;
   }));
@@ -124,7 +136,7 @@ void Restoration::give_up_some(Now now) {
     outbox_.log(now, Severity::warning, Topic::snapshot, "dropped",
                 "dropped the values of the snapshot, which nobody confirmed within snapshot_max_age: no peer "
                 "was running during this node's downtime, and ",
-                runs_missing(), " former members have not come back from a snapshot");
+                runs_missing(now), " former members have not come back from a snapshot");
   }
   release_above({});
   unconfirmed_.reset();
@@ -163,7 +175,7 @@ void Restoration::confirm(Now now, const Words& how) {
 }
 
 void Restoration::confirm_if_all_returned(Now now) {
-  if (!unconfirmed_ || runs_missing() != 0) return;
+  if (!unconfirmed_ || runs_missing(now) != 0) return;
   // The seeds may lead to nodes that this node never knew, and that have written meanwhile.
   const bool awaits_seeds = !options_.seeds.empty() && !unconfirmed_->has_caught_up &&
                             now.steady - started_.steady < options_.connect_timeout;
@@ -221,7 +233,7 @@ void Restoration::on_caught_up(Now now, const Heard& heard) {
 /// Returns true if the peer is a witness of all that has happened since `down_since`.
 bool Restoration::spans(Now now, const Heard& heard, WallMs down_since) const {
   // Only durations are compared, so the peer's clock may be wrong. The margin covers this node's own clock.
-  const Ms downtime = now.wall - down_since - (now.steady - heard.at);
+  const Ms downtime = now.wall - at_earliest(now, down_since) - (now.steady - heard.at);
   return heard.testimony.witnessed > std::max(downtime, Ms{0}) + store_.options().max_drift;
 }
 

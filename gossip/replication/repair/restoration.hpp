@@ -40,7 +40,7 @@ class Restoration : Component {
   /// Returns true while the store withholds restored values.
   [[nodiscard]] bool withholds() const { return !withheld_up_to().is_zero(); }
   [[nodiscard]] Hlc withheld_up_to() const { return unconfirmed_ ? unconfirmed_->withheld_up_to : Hlc{}; }
-  void add_to(Health& health) const;
+  void add_to(Health& health, Now now) const;
   /// Returns true once after restored values have been released.
   [[nodiscard]] bool take_released() { return std::exchange(was_released_, false); }
   /// Returns true once after the restored values have been dropped.
@@ -89,7 +89,9 @@ class Restoration : Component {
     SteadyMs not_before{};   // Earliest time of the next request.
   };
 
-  [[nodiscard]] std::size_t runs_missing() const;
+  [[nodiscard]] Ms clock_correction(Now now) const;
+  [[nodiscard]] WallMs at_earliest(Now now, WallMs saved) const;
+  [[nodiscard]] std::size_t runs_missing(Now now) const;
   [[nodiscard]] const SavedState& restored() const { return *options_.restart.restored; }
   [[nodiscard]] bool spans(Now now, const Heard& heard, WallMs down_since) const;
   void learn_witness(SteadyMs since);
