@@ -113,7 +113,7 @@ void restart(crdt::Store& store, SavedState state, Now now) {
   CHECK(store.check().empty());
   const std::string file = save(store, engine.save(now), now.wall);
   crdt::Store next{store.options(), Origin{11}};
-  static_cast<void>(snapshot::read(next, cluster, 10min, now.wall, source_of(file)));
+  static_cast<void>(snapshot::read(next, cluster, {}, now.wall, source_of(file)));
   const crdt::BlockRef newest = next.get("a", now.wall);
   CHECK(newest && newest->value() == "new");
 }
@@ -133,7 +133,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const Now now{SteadyMs{1h}, saved_at + 1s};
   SavedState state;
   try {
-    state = snapshot::read(store, cluster, 10min, now.wall, source_of(file)).state;
+    state = snapshot::read(store, cluster, {}, now.wall, source_of(file)).state;
   } catch (const snapshot::Unusable&) {
     CHECK(!is_sound && store.stats().live == 0 && store.check().empty());
     return 0;

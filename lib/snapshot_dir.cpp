@@ -196,8 +196,8 @@ off_t SnapshotDir::mark_load() {
 
 /// Returns nullopt, and leaves the store empty, if the snapshot cannot be used.
 std::optional<gossip::snapshot::Restored> SnapshotDir::load(crdt::EngineStore& store, crdt::WallMs now,
-                                                            crdt::Ms max_age, off_t interrupted,
-                                                            const Report& report) {
+                                                            const gossip::RestartOptions& restart,
+                                                            off_t interrupted, const Report& report) {
   using gossip::snapshot::Unusable;
   try {
     if (interrupted == interrupted_loads_max)
@@ -211,7 +211,7 @@ std::optional<gossip::snapshot::Restored> SnapshotDir::load(crdt::EngineStore& s
     gossip::Progress progress{gossip::Words{"loading the snapshot"}, gossip::steady_now(),
                               first_report_after};
     double done = 0;
-    return gossip::snapshot::read(store, cluster_, max_age, now, [&](char* to, std::size_t size) {
+    return gossip::snapshot::read(store, cluster_, restart, now, [&](char* to, std::size_t size) {
       done += static_cast<double>(size) / static_cast<double>(status.st_size);
       if (auto line = progress.report(gossip::steady_now(), done)) report(*std::move(line));
       return read_fully(file.get(), to, size);
@@ -232,7 +232,7 @@ void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::En
   engine.saves_store = true;
   const off_t interrupted = mark_load();
   const bool has_snapshot = exists_in(directory_.get(), snapshot_name) && !is_foreign(snapshot_name);
-  auto restored = has_snapshot ? load(store, now, engine.restart.max_age, interrupted, report) : std::nullopt;
+  auto restored = has_snapshot ? load(store, now, engine.restart, interrupted, report) : std::nullopt;
   if (!is_foreign(snapshot_name) && !is_foreign(aside_name)) ::unlinkat(directory_.get(), aside_name, 0);
   try {
     // If the snapshot stayed, it would be loaded again after a crash, and bring back the values that this run erases.
@@ -245,7 +245,9 @@ void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::En
   }
   if (restored) {
     log(Severity::info, "restored ", store.stats().live, " of ", restored->values_saved,
-        " entries from the snapshot in ", Quoted{path_}, ", which was written ", restored->age, " ago");
+        " entries from the snapshot in ", Quoted{path_}, ", which was written ", restored->age, " ago",
+        restored->is_late ? gossip::Words{"; beyond snapshot_max_age, only kept_keys are restored"}
+                          : gossip::Words{});
     if (engine.identity == 0) engine.identity = restored->state.identity;
     engine.restart.restored = std::move(restored->state);
   }

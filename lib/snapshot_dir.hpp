@@ -67,8 +67,8 @@ class SnapshotDir {
   [[nodiscard]] off_t mark_load();
   [[nodiscard]] FileDescriptor open_file(const char* name, int flags) const;
   [[nodiscard]] std::optional<gossip::snapshot::Restored> load(crdt::EngineStore& store, crdt::WallMs now,
-                                                               crdt::Ms max_age, off_t interrupted,
-                                                               const Report& report);
+                                                               const gossip::RestartOptions& restart,
+                                                               off_t interrupted, const Report& report);
   [[nodiscard]] std::uint64_t write_aside(crdt::EngineStore& store, const gossip::SavedState& state,
                                           crdt::WallMs now, const Report& report);
   [[nodiscard]] bool publish();

@@ -68,6 +68,16 @@ void check_settings(BlockReader& in, std::string_view cluster, const crdt::Store
     reject_snapshot("it has another max_drift: ", max_drift, " there, ", options.max_drift, " here");
 }
 
+/// Kept values outlast the default `snapshot_max_age`, for as long as a logout beats the saves that it has missed.
+void check_age(Ms age, const RestartOptions& restart, const crdt::StoreOptions& options) {
+  const bool spares_kept = options.key_rules.keeps_any() && restart.max_age == RestartOptions{}.max_age &&
+                           !restart.serves_unconfirmed;
+  const Ms limit = std::max(restart.max_age, spares_kept ? options.max_ttl / 16 : Ms{0});
+  if (age <= limit) return;
+  reject_snapshot("it is too old: it was written ", age, " ago, and snapshot_max_age is ", restart.max_age,
+                  limit == restart.max_age ? Words{} : Words{" (", limit, " for kept_keys)"});
+}
+
 SavedState take_state(BlockReader& in) {
   SavedState state;
   state.identity = in.take<std::uint64_t>();
@@ -95,10 +105,11 @@ SavedState take_state(BlockReader& in) {
 }
 
 /// Chooses the most recently used values that fit into a store. It errs on the side of too many, since the
-/// store evicts the excess by the restored order of use.
+/// store evicts the excess by the restored order of use. A late snapshot yields only kept values.
 class Selection {
  public:
-  Selection(BlockReader& in, const crdt::EngineStore& store) {
+  Selection(BlockReader& in, const crdt::EngineStore& store, bool is_late)
+      : rules_{store.options().key_rules}, is_late_{is_late} {
     std::uint64_t bytes = store.unused_bytes();
     std::uint64_t entries = store.options().capacity_entries != 0 ? store.options().capacity_entries : any;
     for (auto left = in.take<std::uint32_t>(); left != 0; --left) {
@@ -120,18 +131,22 @@ class Selection {
   }
 
   /// Returns whether to restore the next value, which has this age.
-  [[nodiscard]] bool takes(std::uint32_t age) {
+  [[nodiscard]] bool takes(std::string_view key, std::uint32_t age) {
+    // A row may have changed in the database while no member was running to take its erase.
+    if (is_late_) return rules_.keeps(key) && rules_.of(key) != crdt::KeyRule::database;
     if (takes_all() || age < all_below_) return true;
-    if (age > last_age_max_ || last_quota_ == 0) return false;
+    if (age > last_age_max_ || last_quota_ == 0) return rules_.keeps(key);
     --last_quota_;
     return true;
   }
-  [[nodiscard]] bool takes_all() const { return last_quota_ == any; }
+  [[nodiscard]] bool takes_all() const { return !is_late_ && last_quota_ == any; }
   [[nodiscard]] std::uint64_t values() const { return values_; }
 
  private:
   static constexpr std::uint64_t any = std::numeric_limits<std::uint64_t>::max();
 
+  const crdt::KeyRules& rules_;
+  bool is_late_;
   std::uint64_t values_ = 0;
   std::uint64_t all_below_ = 0;     // All values below this age fit.
   std::uint32_t last_age_max_ = 0;  // The end of the class that fits in part.
@@ -197,9 +212,8 @@ void restore_block(BlockReader& in, crdt::EngineStore& store, Selection& selecti
         continue;
       }
       // A skipped value leaves a stub, because the watermarks claim that this node knows its version.
-      const bool is_kept = store.options().key_rules.keeps(incoming.key);
       if (incoming.has_value &&
-          (incoming.meta.expires() <= now || !(selection.takes(record.use.age) || is_kept)))
+          (incoming.meta.expires() <= now || !selection.takes(incoming.key, record.use.age)))
         incoming = {.meta = incoming.meta};
       if (incoming.has_value || store.options().replicated) hashes[count++] = incoming.meta.hash;
     }
@@ -213,25 +227,26 @@ void restore_block(BlockReader& in, crdt::EngineStore& store, Selection& selecti
   }
 }
 
-Restored restore_all(crdt::EngineStore& store, std::string_view cluster, Ms max_age, WallMs now,
-                     const Source& source) {
+Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const RestartOptions& restart,
+                     WallMs now, const Source& source) {
   BlockReader in{source};
   in.require(in.next_block(), "the header is missing");
   check_settings(in, cluster, store.options());
   const Ms age = now - take_time(in);
   Restored restored{.state = take_state(in), .age = std::max(age, Ms{0})};
   const Hlc closed = restored.state.closed;
-  if (age > max_age)
-    reject_snapshot("it is too old: it was written ", age, " ago, and snapshot_max_age is ", max_age);
+  check_age(age, restart, store.options());
+  restored.is_late = age > restart.max_age;
   if (!store.clock().admit(closed, now)) {
     reject_snapshot("it is from the future: its last stamp is ", closed.ms() - now,
                     " ahead of the clock; check the time synchronisation of this host");
   }
   Stamps gc_horizons = take_stamps(in, closed);
-  Selection selection{in, store};
+  Selection selection{in, store, restored.is_late};
   in.require(!in.has_more(), "the header is too long");
   restored.values_saved = selection.values();
   restored.state.holds_all = restored.state.holds_all && selection.takes_all();
+  if (restored.is_late) restored.state.share = {};  // The neighbours must offer the skipped values again.
   if (store.options().replicated) {
     // If the stubs do not all fit, those that the watermarks cover must be forgotten first. No peer is known
     // to have acknowledged any, so they may use the reserve, as they did before the close.
@@ -245,10 +260,10 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, Ms max_
 
 }  // namespace
 
-Restored read(crdt::EngineStore& store, std::string_view cluster, Ms max_age, WallMs now,
+Restored read(crdt::EngineStore& store, std::string_view cluster, const RestartOptions& restart, WallMs now,
               const Source& source) {
   try {
-    return restore_all(store, cluster, max_age, now, source);
+    return restore_all(store, cluster, restart, now, source);
   } catch (...) {
     store.begin_from_nothing(store.self(), now);
     throw;

@@ -39,12 +39,13 @@ struct Restored {
   SavedState state;                ///< For RestartOptions::restored.
   Ms age{};                        ///< Time since the snapshot was written.
   std::uint64_t values_saved = 0;  ///< Number of values in the snapshot, including those that were skipped.
+  bool is_late = false;  ///< It is older than RestartOptions::max_age, and has yielded only kept values.
 };
 
 /// Fills a new store from a snapshot, and lifts its clock. Skips expired values, and the least recently used
 /// ones that do not fit. Throws Unusable, std::bad_alloc or what `source` throws, and then leaves the store
 /// empty.
-[[nodiscard]] Restored read(crdt::EngineStore& store, std::string_view cluster, Ms max_age, WallMs now,
-                            const Source& source);
+[[nodiscard]] Restored read(crdt::EngineStore& store, std::string_view cluster, const RestartOptions& restart,
+                            WallMs now, const Source& source);
 
 }  // namespace geolru::gossip::snapshot

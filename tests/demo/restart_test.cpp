@@ -23,6 +23,7 @@ struct Restarts {
                     .seeds = {"all:7400"},
                     .store = tiny_store(1'000, 1'000)};
       spec.saves_snapshots = true;
+      spec.store.key_rules.add("session", crdt::KeyRule::none);
       world.add(std::move(spec));
     }
     for (NodeId node = 0; node < founders; ++node) world.start(node);
@@ -354,6 +355,34 @@ TEST_CASE("restart: a clock that is set forward does not make a stopped member c
   r.start({}, 30s);
   r.start({1});
   CHECK(r.reports_unconfirmed(0));
+}
+
+TEST_CASE("restart: after a long stop, kept values return once they are confirmed", "[sim]") {
+  Restarts r{2};
+  for (const char* key : {"session in", "session out"}) r.world.set(0, key, 1h);
+  r.close(0);
+  r.world.erase(1, "session out");
+  r.close(1);
+  r.run(15min);
+  r.start({0});
+  CHECK_FALSE(r.world.look_up(0, "session in"));
+  r.start({1}, 2s);
+  CHECK(r.world.look_up(0, "session in"));
+  CHECK_FALSE(r.world.look_up(0, "session out"));
+  CHECK_FALSE(r.serves(0));
+}
+
+TEST_CASE("restart: a late member costs its peers no value, and gets its share back", "[sim]") {
+  Restarts r{2, 1, {}, 2};
+  r.erase_on(1);
+  for (int i = 0; i < 2'000; ++i) r.world.erase(0, "other" + std::to_string(i)), r.run(2ms);
+  REQUIRE_FALSE(r.world.store(0).gc_horizons().empty());
+  r.close(0);
+  r.run(11min);
+  r.start({0}, 20s);
+  REQUIRE(r.world.was_restored(0));
+  CHECK(r.serves(1));
+  CHECK(r.serves(0));
 }
 
 TEST_CASE("restart: the swarm restarts nodes from snapshots", "[sim]") {

@@ -45,8 +45,9 @@ std::string snapshot_of(crdt::Store& store) {
   return file;
 }
 
-snapshot::Restored restore_from(std::string_view file, crdt::Store& store, WallMs now = saved_at + 1s) {
-  return snapshot::read(store, "shop", 10min, now, [&](char* to, std::size_t size) {
+snapshot::Restored restore_from(std::string_view file, crdt::Store& store, WallMs now = saved_at + 1s,
+                                const RestartOptions& restart = {}) {
+  return snapshot::read(store, "shop", restart, now, [&](char* to, std::size_t size) {
     const std::size_t copied = file.copy(to, size);
     file.remove_prefix(copied);
     return copied;
@@ -285,6 +286,25 @@ TEST_CASE("snapshot: a smaller cache loads all kept values, although they are th
   CHECK(after.kept_percent() == 80);
   CHECK(after.stats().live > 950);
   CHECK(after.check().empty());
+}
+
+TEST_CASE("snapshot: beyond the default age, it yields only the kept values that are no rows", "[snapshot]") {
+  crdt::Store before{snapshot_store(), saver};
+  for (const char* key : {"kept", "kept row", "page"}) before.set(key, "v", 10h, saved_at);
+  const std::string file = snapshot_of(before);
+  crdt::StoreOptions options = snapshot_store();
+  options.key_rules.add("kept", crdt::KeyRule::none);
+  options.key_rules.add("kept row", crdt::KeyRule::database);
+  crdt::Store after{options, Origin{8}}, refusing{options, Origin{8}};
+  const WallMs last = saved_at + options.max_ttl / 16;
+  CHECK(restore_from(file, after, last).is_late);
+  CHECK(served_by(after, "kept", last) == "v");
+  CHECK(after.stats().live == 1);
+  CHECK(after.peek(after.hash("page")));
+  CHECK_THROWS_WITH(restore_from(file, refusing, last + 1ms), ContainsSubstring("too old"));
+  CHECK_THROWS_WITH(restore_from(file, refusing, last, {.max_age = 11min}), ContainsSubstring("too old"));
+  CHECK_THROWS_WITH(restore_from(file, refusing, last, {.serves_unconfirmed = true}),
+                    ContainsSubstring("too old"));
 }
 
 TEST_CASE("snapshot: it is written in small pieces, whatever its size", "[snapshot]") {

@@ -4,7 +4,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("kept: an arriving value may evict other entries", "crdt/shard/evictor.hpp",
      "    if (kept_.protects(value)) return MayGo::any;\n", "    static_cast<void>(value);\n"),
     ("kept: a snapshot's kept values are all loaded", "gossip/snapshot/read.cpp",
-     "store.options().key_rules.keeps(incoming.key)", "false"),
+     "return rules_.keeps(key);", "return false;"),
     ("kept: the share is asked for again after an overflow",
      "gossip/replication/handover/handover_receiver.cpp",
      "false)) start_over();", "false)) is_due_ = true;"),

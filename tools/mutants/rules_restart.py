@@ -5,6 +5,7 @@ Each entry is the rule, its changes, and the tests that must all fail, as in def
 
 RESTORATION = "gossip/replication/repair/restoration.cpp"
 CATCH_UP = "gossip/replication/repair/catch_up_client.cpp"
+READ = "gossip/snapshot/read.cpp"
 SPARES = "gossip/replication/handover/spare_sender.cpp"
 
 RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
@@ -55,6 +56,18 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
     ("restart: a clock that is set forward moves the start too",
      [(RESTORATION, "std::max(clock_correction(now), Ms{0})", "0 * clock_correction(now)")],
      ["sim restart: a clock that is set forward"]),
+    ("snapshot: a late one yields no rows",
+     [(READ, "rules_.of(key) != crdt::KeyRule::database", "true")],
+     ["gossip snapshot: beyond the default age"]),
+    ("snapshot: a chosen age also holds for kept values",
+     [(READ, "restart.max_age == RestartOptions{}.max_age", "true")],
+     ["gossip snapshot: beyond the default age"]),
+    ("snapshot: a late one is never served unconfirmed",
+     [(READ, "!restart.serves_unconfirmed", "true")],
+     ["gossip snapshot: beyond the default age"]),
+    ("restart: a late member claims no share",
+     [(READ, "if (restored.is_late)", "if (false)")],
+     ["sim restart: a late member"]),
     ("resync: a restored node waits for the missed writes too",
      [(CATCH_UP, "(is_empty && !is_restored_)", "is_empty")],
      ["sim restart: nodes that return one after another"]),

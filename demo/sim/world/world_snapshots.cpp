@@ -32,9 +32,8 @@ void World::restore_snapshot(NodeId id, gossip::EngineOptions& options) {
     return copied;
   };
   try {
-    options.restart.restored = gossip::snapshot::read(node.process->store, options.cluster,
-                                                      options.restart.max_age, wall(id), source)
-                                   .state;
+    options.restart.restored =
+        gossip::snapshot::read(node.process->store, options.cluster, options.restart, wall(id), source).state;
     node.was_restored = true;
   } catch (const gossip::snapshot::Unusable& unusable) {
     // No simulated disk damages a file, so only the clock can be the reason.
