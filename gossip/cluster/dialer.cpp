@@ -158,6 +158,7 @@ void Dialer::succeeded(LinkId link, Origin origin) {
   Target& target = targets_.at(dialled_.at(link));
   target.origin = origin;
   target.has_answered = true;
+  target.reply = Reply::other;
   target.failing_since = SteadyMs::max();
   target.failures = target.misled = 0;
   target.backoff_until = target.dead_backoff_until = target.refuses_until = {};
@@ -182,6 +183,7 @@ std::optional<Ms> Dialer::misled(SteadyMs now, LinkId link) {
   Target* target = detach(link);
   if (target == nullptr) return std::nullopt;
   target->failing_since = SteadyMs::max();
+  target->reply = Reply::other;
   const Ms wait = misled_retry.jittered(target->misled++, random_);
   target->next = target->backoff_until = target->dead_backoff_until = now + wait;
   lower_deadline(target->next);
@@ -212,12 +214,25 @@ void Dialer::ended(SteadyMs now, LinkId link, bool refused, bool were_credential
   Target* target = detach(link);
   if (target == nullptr) return;
   target->refuses_until = refused || were_credentials_refused ? now + timing::refusal_kept : SteadyMs{};
+  if (refused) target->reply = Reply::other;
   if (!target->has_answered) target->failing_since = std::min(target->failing_since, now);
   target->next = target->backoff_until =
       now + (refused ? refused_wait : dial_retry.jittered(target->failures, random_));
   target->dead_backoff_until =
       std::max(target->backoff_until, now + dead_retry.jittered(target->failures++, random_));
   lower_deadline(target->next);
+}
+
+void Dialer::failed(LinkId link, Reply reply) {
+  if (const auto target = target_of(link)) targets_.at(*target).reply = reply;
+}
+
+bool Dialer::are_seeds_silent() const {
+  Reply clearest = Reply::other;
+  for (const auto& [address, target] : targets_) {
+    if (!target.seed.empty()) clearest = std::max(clearest, target.reply);
+  }
+  return clearest == Reply::silence;
 }
 
 std::string Dialer::seed_of(LinkId link) const {

@@ -58,6 +58,12 @@ class Dialer {
   void ended(SteadyMs now, LinkId link, bool refused, bool were_credentials_refused = false);
   /// Returns the addresses of the seeds whose latest dial was recently refused, for a setting or for the credentials.
   [[nodiscard]] std::vector<Address> refusing_seeds(SteadyMs now) const;
+  /// How a dial ended. A closed port shows that the peer has stopped, whereas silence may hide a running one.
+  enum class Reply : std::uint8_t { other, silence, closed_port };
+  /// Called before ended(), if the link was never established.
+  void failed(LinkId link, Reply reply);
+  /// Returns true if some seed is silent, and no seed's port is closed.
+  [[nodiscard]] bool are_seeds_silent() const;
   /// Returns the seed for which the link was dialled, or an empty string.
   [[nodiscard]] std::string seed_of(LinkId link) const;
   /// Returns a seed that has resolved to the member's address or has led to the member, or an empty string.
@@ -99,6 +105,7 @@ class Dialer {
     unsigned offences = 0;  // Number of recent protocol errors.
     SteadyMs offended_at{};
     bool has_answered = false;  // The last dial has led to a link.
+    Reply reply = Reply::silence;
     std::optional<LinkId> link;
   };
 

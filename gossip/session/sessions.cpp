@@ -12,6 +12,14 @@ Words with_seed_advice(const std::string& reason) {
                reason == no_handshake ? Words{" (a firewall, or the port for Redis clients?)"} : Words{}};
 }
 
+/// The transport gives its reasons in libuv's words.
+Dialer::Reply reply_of(const std::string& reason) {
+  if (reason.ends_with("connection refused")) return Dialer::Reply::closed_port;
+  const bool is_silent =
+      reason == no_handshake || reason.ends_with("timed out") || reason.ends_with("is unreachable");
+  return is_silent ? Dialer::Reply::silence : Dialer::Reply::other;
+}
+
 }  // namespace
 
 void Sessions::on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
@@ -59,13 +67,14 @@ void Sessions::on_disconnected(Now now, Link& link, const std::string& reason) {
     outbox_.log(now, Severity::info, Topic::lost, link, "lost ", name_of(link), ": ", reason);
     ++stats_.links_lost;
   } else {
-    log_no_connection(now, link, reason);
+    on_no_connection(now, link, reason);
   }
   forget_link(now, link, Ended::normally);
   settle(now);
 }
 
-void Sessions::log_no_connection(Now now, const Link& link, const std::string& reason) {
+void Sessions::on_no_connection(Now now, const Link& link, const std::string& reason) {
+  cluster_.dialer.failed(link.id, reply_of(reason));
   const std::string seed = cluster_.dialer.seed_of(link.id);
   if (cluster_.lifecycle.is_closing() || seed.empty()) {
     return outbox_.log(now, Severity::debug, Topic::dial_failed, link, "no connection with ", name_of(link),
@@ -133,7 +142,7 @@ void Sessions::disconnect(Now now, Link& link, const std::string& reason) {
     ++stats_.links_lost;
     outbox_.send(link, Goodbye{.reason = reason});
   } else {
-    log_no_connection(now, link, reason);
+    on_no_connection(now, link, reason);
   }
   close_link(now, link);
 }

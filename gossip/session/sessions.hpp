@@ -84,7 +84,7 @@ class Sessions : Component {
 
   void close_link(Now now, Link& link, Ended ended = Ended::normally);
   void forget_link(Now now, Link& link, Ended ended);
-  void log_no_connection(Now now, const Link& link, const std::string& reason);
+  void on_no_connection(Now now, const Link& link, const std::string& reason);
   void resume(Now now, Link& link);
 
   void send_hello(Now now, Link& link);

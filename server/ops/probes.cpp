@@ -136,7 +136,7 @@ Probes::Readiness Probes::readiness(const Probed* node) const {
   if (!health.ready) {
     answer.body +=
         "copying the data of the cluster: " + std::to_string(node->cache.stats().copy_percent) + " % done\n";
-  } else if (answer.body.starts_with("joining")) {
+  } else if (answer.body.starts_with("joining") && !has_problem(health, "snapshot_unconfirmed")) {
     answer.body += "the copy is complete; taking this member's share of the keys from its neighbours\n";
   }
   return {answer, serves || stands_aside};

@@ -38,7 +38,11 @@ void Node::check_health() {
   withholds = has_problem(health, "snapshot_unconfirmed");
   stands_aside = has_problem(health, "stands_aside");
   const bool is_copying = health.joining || (!health.ready && has_problem(health, "catching_up"));
-  names_itself = !is_copying && !stands_aside && (health.warm || !has_problem(health, "refused"));
+  const bool has_silent_seeds =
+      withholds && health.ready && !health.warm &&
+      std::ranges::none_of(cache.members(), [](const Member& each) { return each.linked && !each.self; });
+  names_itself =
+      !is_copying && !stands_aside && !has_silent_seeds && (health.warm || !has_problem(health, "refused"));
   if (!held || holds_commands()) return;
   for (const auto& [id, session] : sessions) session->resume();
 }

@@ -62,6 +62,11 @@ struct Restarts {
     REQUIRE_FALSE(served_erased);
   }
   bool serves(NodeId node) { return world.look_up(node, "kept").has_value(); }
+  bool is_warm(NodeId node) { return world.engine(node).health(world.now_at(node)).warm; }
+  /// Makes the dials of node 0 time out, for all nodes from `first` on.
+  void silence_from(NodeId first) {
+    for (NodeId node = first; node < world.size(); ++node) world.network().cut(0, node);
+  }
   bool reports_unconfirmed(NodeId node) {
     const Health health = world.engine(node).health(world.now_at(node));
     return std::ranges::count(health.problems, "snapshot_unconfirmed", &Problem::code) == 1;
@@ -383,6 +388,41 @@ TEST_CASE("restart: a late member costs its peers no value, and gets its share b
   REQUIRE(r.world.was_restored(0));
   CHECK(r.serves(1));
   CHECK(r.serves(0));
+}
+
+TEST_CASE("restart: silent seeds keep a withholding member from becoming warm", "[sim]") {
+  Restarts r{2};
+  r.close(0);
+  r.erase_on(1);
+  const bool has_snapshot = GENERATE(false, true);
+  if (!has_snapshot) r.world.lose_snapshot(0);
+  r.silence_from(1);
+  r.start({0}, 30s);
+  CHECK(r.is_warm(0) == !has_snapshot);
+  r.world.network().heal_all();
+  r.run(15s);
+  CHECK(r.is_warm(0));
+  CHECK(r.serves(0));
+}
+
+TEST_CASE("restart: an ordered start with silent seeds is delayed, and loses no session", "[sim]") {
+  Restarts r{2};
+  r.world.set(0, "session", 1h);
+  r.erase_on(1);
+  for (const NodeId node : {0, 1}) r.close(node);
+  const bool one_refuses = GENERATE(false, true);
+  r.silence_from(one_refuses ? 2 : 1);
+  r.start({0}, 6s);
+  if (!one_refuses) {
+    r.run(590s);
+    CHECK_FALSE(r.is_warm(0));
+    r.run(5s);
+  }
+  CHECK(r.is_warm(0));
+  r.run(9min);
+  r.world.network().heal_all();
+  r.start({1});
+  for (const NodeId node : {0, 1}) CHECK(r.world.look_up(node, "session"));
 }
 
 TEST_CASE("restart: the swarm restarts nodes from snapshots", "[sim]") {

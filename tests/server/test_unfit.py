@@ -59,6 +59,23 @@ def test_a_refused_server_is_not_ready_but_answers(world, mistake):
     assert seed.http("/readyz")[0] == 200 and names_itself(seed)
 
 
+def test_a_restored_server_is_not_ready_while_its_seed_is_silent(world):
+    seed = world.start(*FLAGS, "--listen", "127.0.0.1:0")
+    server = world.start(*FLAGS, "--seed", seed.node_address(), "--connect-timeout", "1s",
+                         "--snapshot-dir", world.folder / "state")
+    eventually(lambda: server.connect()("SET", "session:in", "Ada") == "OK", "the login")
+    server.wait_for_links(1)
+    server.stop()
+    with seed.frozen():
+        server.start()
+        eventually(lambda: "seed_unreachable" in server.http("/readyz")[1], "the timeout")
+        eventually(lambda: server.connect().info("loading") == "0", "the end of the start")
+        status, text = server.http("/readyz")
+        assert status == 503 and "for up to snapshot_max_age" in text and not names_itself(server)
+    eventually(lambda: server.http("/readyz")[0] == 200 and names_itself(server), "the link")
+    eventually(lambda: server.connect()("GET", "session:in") == b"Ada", "the confirmation")
+
+
 def test_the_rollback_of_a_mistyped_region_leaves_no_absent_region(world):
     first, second = world.start_region(2, *FLAGS)
     with reserved_port() as port:

@@ -72,6 +72,12 @@ SavedState Restoration::save(Now now) {
   return saved;
 }
 
+/// Peers that are powered off are silent too, and may be waiting for this node. So the delay is limited.
+bool Restoration::delays_warmth(Now now) const {
+  return withholds() && !cluster_.lifecycle.is_warm() && links_.established().empty() &&
+         now.steady - started_.steady < options_.restart.max_age && cluster_.dialer.are_seeds_silent();
+}
+
 void Restoration::add_to(Health& health, Now now) const {
   if (!withholds()) return;
   // Readiness probes ask for `warm`. A member that never returns must not keep all others out of service.
@@ -83,7 +89,10 @@ void Restoration::add_to(Health& health, Now now) const {
       runs_missing(now) == 0
           ? Words{"from the members that have come back; wait for that"}
           : Words{runs_missing(now), " more former members have come back from their snapshots; start those"},
-      ", or set serve_unconfirmed_snapshot");
+      ", or set serve_unconfirmed_snapshot",
+      delays_warmth(now)
+          ? Words{". While its seeds time out, this node is not warm, for up to snapshot_max_age"}
+          : Words{});
 }
 
 /// Returns how far the wall time has been set forward since the start.
@@ -124,7 +133,9 @@ void Restoration::on_tick(Now now) {
   timers_.set(Timer::restoration, now.steady + timing::round_interval);
   if (!unconfirmed_->is_overdue)
     timers_.schedule_by(Timer::restoration, started_.steady + options_.connect_timeout);
-  if (waited >= std::max(options_.restart.max_age, options_.connect_timeout)) give_up_some(now);
+  if (delays_warmth(now)) unconfirmed_->delayed_for = waited;
+  if (waited - unconfirmed_->delayed_for >= std::max(options_.restart.max_age, options_.connect_timeout))
+    give_up_some(now);
 }
 
 /// Drops a part of the withheld values, and ends the wait after the last part.

@@ -40,6 +40,8 @@ class Restoration : Component {
   /// Returns true while the store withholds restored values.
   [[nodiscard]] bool withholds() const { return !withheld_up_to().is_zero(); }
   [[nodiscard]] Hlc withheld_up_to() const { return unconfirmed_ ? unconfirmed_->withheld_up_to : Hlc{}; }
+  /// Returns true while a firewall may hide the running cluster from this node, so that a deploy must not go on.
+  [[nodiscard]] bool delays_warmth(Now now) const;
   void add_to(Health& health, Now now) const;
   /// Returns true once after restored values have been released.
   [[nodiscard]] bool take_released() { return std::exchange(was_released_, false); }
@@ -77,7 +79,8 @@ class Restoration : Component {
   struct Unconfirmed {
     Hlc withheld_up_to;
     bool has_caught_up = false;
-    bool is_overdue = false;          // A tick after `connect_timeout` has not released the values.
+    bool is_overdue = false;  // A tick after `connect_timeout` has not released the values.
+    Ms delayed_for{};         // Time from the start to the last tick at which delays_warmth() was true.
     crdt::ScanPoint dropped_up_to{};  // Progress in dropping the values, once the wait has been given up.
   };
   struct Peer {
