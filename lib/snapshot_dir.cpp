@@ -265,6 +265,7 @@ void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
       const std::uint64_t values = write_aside(store, close_origin(), now, report);
       if (!publish()) throw Outdated{};
       is_saved = true;
+      // The server's exit code depends on the first word of this line.
       log(Severity::info, "saved ", values, " entries in a snapshot in ", Quoted{path_});
     } catch (const Outdated&) {
       log(Severity::warning, "no snapshot is left in ", Quoted{path_},

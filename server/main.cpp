@@ -4,11 +4,14 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <condition_variable>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <initializer_list>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <geolru/version.hpp>
@@ -26,6 +29,8 @@ namespace {
 
 constexpr int exit_failure = 1;
 constexpr int exit_bad_settings = 2;
+/// A load reports its progress every 5 s.
+constexpr std::chrono::seconds load_stall_max{15};
 
 /// Only the constructor of a Cache reads the files with the cluster's credentials. This one meets no other
 /// node.
@@ -42,6 +47,25 @@ void block_only(std::initializer_list<int> numbers) {
   pthread_sigmask(SIG_SETMASK, &blocked, nullptr);
 }
 
+/// Ends the process if a blocked signal waits for a load that no longer advances.
+void watch_load(const std::stop_token& stop, const Probes& probes) {
+  std::mutex mutex;
+  std::unique_lock lock{mutex};
+  std::condition_variable_any never;
+  std::size_t seen = 0;
+  std::chrono::seconds stalled{0};
+  while (!never.wait_for(lock, stop, std::chrono::seconds{1}, [&] { return stop.stop_requested(); })) {
+    if (const std::size_t advances = probes.progress().advances; std::exchange(seen, advances) != advances)
+      stalled = {};
+    sigset_t pending;
+    sigpending(&pending);
+    const bool must_stop = sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1;
+    if (++stalled < load_stall_max || !must_stop) continue;
+    log(LogLevel::error, "stopped during a start that makes no progress; check the disk of snapshot_dir");
+    std::_Exit(exit_failure);
+  }
+}
+
 void serve_until_signal(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsContext> tls) {
   Server server{node, sockets, probes, std::move(tls)};
   probes.note_started({node.cache, node.settings.cache, node.metrics});
@@ -53,7 +77,8 @@ void serve_until_signal(Node& node, Sockets& sockets, Probes& probes, std::optio
   block_only({SIGHUP});
 }
 
-void run_server(Settings settings, std::optional<TlsContext> tls) {
+/// Returns the exit code.
+int run_server(Settings settings, std::optional<TlsContext> tls) {
   std::signal(SIGPIPE, SIG_IGN);
   set_log_level(settings.log_level);
   Probes probes;
@@ -71,7 +96,9 @@ void run_server(Settings settings, std::optional<TlsContext> tls) {
   http.reserve(sockets.http.size());
   for (Socket& socket : sockets.http) http.emplace_back(std::move(socket), probes);
   const std::jthread reporter = report_to_systemd(probes);
+  std::jthread load_watch{watch_load, std::cref(probes)};
   Node& node = started.emplace(std::move(settings));
+  load_watch = {};
 
   serve_until_signal(node, sockets, probes, std::move(tls));
 
@@ -79,10 +106,11 @@ void run_server(Settings settings, std::optional<TlsContext> tls) {
   probes.note_stopping("handing keys to the neighbours");
   if (!node.cache.drain(node.settings.drain_timeout))
     log(LogLevel::warning, "not all keys were handed to the neighbours within drain_timeout");
-  probes.note_closing(node.settings.cache.snapshot_dir.empty() ? "leaving the cluster"
-                                                               : "saving the snapshot");
+  const bool saves = !node.settings.cache.snapshot_dir.empty();
+  probes.note_closing(saves ? "saving the snapshot" : "leaving the cluster");
   node.cache.close();
   log(LogLevel::info, "stopped");
+  return saves && !probes.has_saved() ? exit_failure : 0;
 }
 
 /// The library's errors name its options as C++ does, such as "geolru: Options::listen". Here they are
@@ -115,12 +143,9 @@ int run_program(int argc, char** argv) {
     if (!invocation) return 0;
     std::optional<TlsContext> tls;
     if (invocation->settings.tls_port) tls.emplace(invocation->settings.client_tls);
-    if (invocation->only_checks) {
-      check_credential_files(invocation->settings.cache);
-      std::puts("The configuration is valid.");
-    } else {
-      run_server(std::move(invocation->settings), std::move(tls));
-    }
+    if (!invocation->only_checks) return run_server(std::move(invocation->settings), std::move(tls));
+    check_credential_files(invocation->settings.cache);
+    std::puts("The configuration is valid.");
     return 0;
   } catch (const std::invalid_argument& problem) {
     log(LogLevel::error, without_credentials(in_terms_of_settings(problem.what())));

@@ -38,7 +38,7 @@ Each option is also a variable, such as *GEOLRU\_MAX\_CLIENTS*, and a key of the
 # EXIT STATUS
 
 0 after a signal or a successful check, 2 if the settings are invalid, and 1 after any other failure, such as a port that
-is in use.
+is in use or a snapshot that could not be saved.
 
 # FILES
 

@@ -80,9 +80,11 @@ void on_http_connection(void* sockets, MHD_Connection* connection, void**,
 }  // namespace
 
 void Probes::note_log_line(std::string_view text) {
-  if (text.starts_with("saving the snapshot: ")) ++save_advances_;
+  if (text.starts_with("saving the snapshot: ")) ++advances_;
+  if (text.starts_with("saved ")) has_saved_ = true;
   if (!text.starts_with("loading the snapshot: ")) return;
   const std::lock_guard lock{mutex_};
+  ++advances_;
   load_progress_ = std::string{text} + "\n";
 }
 
@@ -109,13 +111,14 @@ bool Probes::is_stuck() const {
 
 Probes::Progress Probes::progress() const {
   const Progress::Phase stop_phase = is_closing_ ? Progress::closing : Progress::stopping;
-  if (const char* const step = stop_step_)
-    return {stop_phase, std::string{"stopping: "} + step, save_advances_};
+  if (const char* const step = stop_step_) return {stop_phase, std::string{"stopping: "} + step, advances_};
   if (is_stuck()) return {Progress::stuck, "the event loop is stuck"};
-  auto [answer, is_warm] = readiness(node_);
+  const Probed* const node = node_;
+  auto [answer, is_warm] = readiness(node);
   std::string& text = answer.body;
   text.pop_back();
   for (std::size_t at = 0; (at = text.find('\n', at)) != std::string::npos;) text.replace(at, 1, "; ");
+  if (node == nullptr) return {Progress::loading, text, advances_};
   return {is_warm ? Progress::warm : Progress::starting, text};
 }
 

@@ -41,6 +41,7 @@ class Probes {
   }
   /// Called with each log line of the cache. Notes the progress of the snapshot's load and save.
   void note_log_line(std::string_view text);
+  [[nodiscard]] bool has_saved() const { return has_saved_; }
   /// The event loop calls this regularly. Without these calls, /healthz fails.
   void note_loop_is_alive() { loop_seen_at_ = Steady::now(); }
   /// From now on /readyz fails, while /healthz succeeds until the process ends. `step` must be a literal.
@@ -52,10 +53,10 @@ class Probes {
   }
 
   struct Progress {
-    /// The steps of `stopping` have timeouts. `closing` has none, and lasts for as long as the disk takes.
-    enum Phase : std::uint8_t { starting, warm, stuck, stopping, closing } phase = starting;
+    /// The steps of `stopping` have timeouts. `loading` and `closing` last for as long as the disk takes.
+    enum Phase : std::uint8_t { loading, starting, warm, stuck, stopping, closing } phase = starting;
     std::string text;          ///< One line, which gives the reason for the phase.
-    std::size_t advances = 0;  ///< While `closing`, the number of times that the save has reported progress.
+    std::size_t advances = 0;  ///< In those two phases, how often the load and the save have advanced.
   };
   [[nodiscard]] Progress progress() const;
 
@@ -78,8 +79,8 @@ class Probes {
   std::string load_progress_;  // Guarded by `mutex_`.
   std::atomic<Steady::time_point> loop_seen_at_ = Steady::now();
   std::atomic<const char*> stop_step_ = nullptr;
-  std::atomic<bool> is_closing_ = false;
-  std::atomic<std::size_t> save_advances_ = 0;
+  std::atomic<bool> is_closing_ = false, has_saved_ = false;
+  std::atomic<std::size_t> advances_ = 0;
 };
 
 class HttpServer {

@@ -35,7 +35,7 @@ void report_progress(const std::stop_token& stop, const Probes& probes, const st
     const bool is_closing = phase == Probes::Progress::closing;
     if (waits) message += "\nEXTEND_TIMEOUT_USEC=30000000";
     // This extension is repeated only after progress, so that systemd ends a server whose disk is dead.
-    if (is_closing) message += "\nEXTEND_TIMEOUT_USEC=90000000";
+    if (is_closing || phase == Probes::Progress::loading) message += "\nEXTEND_TIMEOUT_USEC=90000000";
     if (phase == Probes::Progress::warm && !is_ready) message += "\nREADY=1";
     if (phase == Probes::Progress::stopping || is_closing) message += "\nSTOPPING=1";
     if ((waits || message != delivered || advances != delivered_advances) &&

@@ -155,27 +155,86 @@ def test_systemd_hears_why_a_start_waits_and_when_it_has_ended(world):
         assert server.process.wait(PATIENCE) == 0
 
 
-def test_a_save_without_progress_stops_extending_the_timeout(world):
-    (world.folder / "disk.c").write_text("""#include <stdlib.h>
+GATED_DISK = """#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
-int fsync(int file) { while (access(getenv("DEAD_DISK"), F_OK) == 0) usleep(1000); return 0; }""")
+static long gated(long call, int file, const void* bytes, size_t size) {
+  char name[32], target[4096] = {0};
+  snprintf(name, sizeof name, "/proc/self/fd/%d", file);
+  if (readlink(name, target, sizeof target - 1) > 0 && strstr(target, "/gated/snapshot")) {
+    while (access(getenv("DEAD_DISK"), F_OK) == 0) usleep(1000);
+    if (access(getenv("SLOW_DISK"), F_OK) == 0) usleep(200000);
+  }
+  return syscall(call, file, bytes, size);
+}
+ssize_t read(int file, void* to, size_t size) { return gated(SYS_read, file, to, size); }
+ssize_t write(int file, const void* from, size_t size) { return gated(SYS_write, file, from, size); }"""
+
+
+@pytest.fixture
+def gated(world):
+    """A filled server and systemd's socket. The files `slow` and `dead` control the snapshot's disk."""
+    (world.folder / "disk.c").write_text(GATED_DISK)
     subprocess.run(["cc", "-shared", "-fPIC", "-o", "disk.so", "disk.c"], cwd=world.folder, check=True)
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(f"\0{world.folder}")
         manager.settimeout(PATIENCE)
-        server = world.start("--snapshot-dir", world.folder / "snapshots", environment={
+        server = world.start("--snapshot-dir", world.folder / "gated", environment={
             "NOTIFY_SOCKET": f"@{world.folder}", "LD_PRELOAD": str(world.folder / "disk.so"),
-            "DEAD_DISK": str(world.folder / "dead"), "ASAN_OPTIONS": "verify_asan_link_order=0"})
+            "DEAD_DISK": str(world.folder / "dead"), "SLOW_DISK": str(world.folder / "slow"),
+            "ASAN_OPTIONS": "verify_asan_link_order=0"})
+        server.connect().pipeline([["SET", number, "x" * 1_000] for number in range(20_000)])
+        yield server, manager
+
+
+def await_extension(manager, status):
+    while status not in (message := manager.recv(4096)):
+        pass
+    assert b"EXTEND_TIMEOUT_USEC=" in message
+
+
+def expect_silence(manager):
+    manager.settimeout(2.5)
+    with pytest.raises(TimeoutError):
+        manager.recv(4096)
+    manager.settimeout(PATIENCE)
+
+
+def test_a_save_extends_the_timeout_only_by_its_progress(world, gated):
+    server, manager = gated
+    (world.folder / "dead").touch()
+    server.process.terminate()
+    await_extension(manager, b"saving the snapshot")
+    expect_silence(manager)
+    (world.folder / "dead").rename(world.folder / "slow")
+    await_extension(manager, b"saving the snapshot")
+    (world.folder / "slow").unlink()
+    assert server.process.wait(PATIENCE) == 0
+
+
+def test_a_load_without_progress_extends_no_timeout_and_can_be_stopped(world, gated):
+    server, manager = gated
+    server.stop()
+    (world.folder / "slow").touch()
+    command = [server.program, "--bind", "127.0.0.1", "--port", server.port, *server.flags]
+    with Process(command, server.environment, server.log_path) as process:
+        await_extension(manager, b"loading the snapshot: ")
         (world.folder / "dead").touch()
-        server.process.terminate()
-        while b"saving the snapshot" not in (message := manager.recv(4096)):
-            pass
-        assert b"EXTEND_TIMEOUT_USEC=" in message
-        manager.settimeout(2.5)
-        with pytest.raises(TimeoutError):
-            manager.recv(4096)
-        (world.folder / "dead").unlink()
-        assert server.process.wait(PATIENCE) == 0
+        expect_silence(manager)
+        process.terminate()
+        assert process.wait(15 + PATIENCE) == 1
+    assert (world.folder / "gated/snapshot").exists()
+
+
+@pytest.mark.parametrize("is_blocked", [False, True])
+def test_the_exit_code_tells_whether_the_snapshot_was_saved(world, is_blocked):
+    server = world.start("--snapshot-dir", world.folder / "state")
+    if is_blocked:
+        (world.folder / "state/snapshot").write_text("another program's file")
+    server.process.terminate()
+    assert server.process.wait(PATIENCE) == int(is_blocked)
 
 
 def test_a_sentinel_takes_the_pattern_for_all_channels(world):
