@@ -43,7 +43,8 @@ class ControlPlane:
         eventually(lambda: self.run("kubectl get --raw /readyz", check=False).stdout == "ok", "the start")
         common = f"--kubeconfig {self.config} --secure-port 0 --leader-elect=false"
         self.start(f"kube-controller-manager {common} "
-                   "--controllers statefulset,disruption,serviceaccount,persistentvolume-binder")
+                   "--controllers statefulset,disruption,serviceaccount,persistentvolume-binder,"
+                   "garbagecollector")
         self.start(f"kube-scheduler {common}")
         self.create({"kind": "Namespace", "metadata": {
             "name": NAMESPACE, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
@@ -87,7 +88,7 @@ class ControlPlane:
 class Pod:
     """Runs a pod's container as its user, with a new address, a read-only root and `hosts` as its DNS."""
 
-    def __init__(self, plane, pod, hosts):
+    def __init__(self, plane, pod, hosts, images):
         self.plane, self.name, self.spec = plane, pod["metadata"]["name"], pod["spec"]
         self.container, = self.spec["containers"]
         number = next(_addresses)
@@ -100,12 +101,13 @@ class Pod:
             field = each.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
             variables[each["name"]] = fields.get(field, text)
         security = self.spec["securityContext"]
+        program = shutil.which(self.container["command"][0], path=images.get(self.container["image"]))
         script = f"""
             ip link set lo up; ip link add eth0 type veth peer name pod{number} netns {os.getpid()}
             ip addr add {self.ip}/24 dev eth0; ip link set eth0 up
             nsenter -t {os.getpid()} -n ip link set pod{number} master hub up
             mount -t tmpfs none /var/lib; mkdir /var/lib/bin /var/lib/etc
-            cp {shutil.which(self.container["command"][0])} /var/lib/bin
+            cp {program} /var/lib/bin
             cp -a /etc/ld.so.cache /var/lib/etc; mount --bind /var/lib/etc /etc
             echo 'hosts: files' >/etc/nsswitch.conf; echo 'multi on' >/etc/host.conf
             touch /etc/hosts; mount --bind {hosts} /etc/hosts
@@ -128,9 +130,14 @@ class Pod:
         folder.chmod(0o2770)
         if secret := volume.get("secret"):
             for key, value in self.plane.secret(secret["secretName"]).items():
-                (folder / key).write_bytes(value)
-                (folder / key).chmod(secret["defaultMode"])
+                (folder / "next").write_bytes(value)
+                (folder / "next").chmod(secret["defaultMode"])
+                (folder / "next").replace(folder / key)
         return f"mkdir {wanted['mountPath']}; mount --bind {folder} {wanted['mountPath']}"
+
+    def refresh_volumes(self):
+        for each in self.container["volumeMounts"]:
+            self.mount(each, self.spec["securityContext"]["fsGroup"])
 
     def http(self, path, port="metrics"):
         number = next(each["containerPort"] for each in self.container["ports"] if each["name"] == port)
@@ -144,27 +151,33 @@ class Pod:
         request = self.container[probe]["httpGet"]
         return self.http(request["path"], request["port"]) is not None
 
-    def probe(self):
+    def probe(self, hurries):
         assert self.passes("livenessProbe")
         if not self.is_ready and self.passes("readinessProbe"):
             self.is_ready = True
-            now = subprocess.check_output(["date", "-u", "+%FT%TZ"], text=True).strip()
+            since = time.strftime("%FT%TZ", time.gmtime(time.time() - (3600 if hurries else 0)))
             status = {"phase": "Running", "podIP": self.ip,
-                      "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": now}]}
+                      "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": since}]}
             self.plane.run(f"kubectl patch pod {self.name} --subresource status --type merge -p",
                            json.dumps({"status": status}))
 
-    def stop(self):
-        subprocess.run(self.container["lifecycle"]["preStop"]["exec"]["command"], check=True)
+    def stop(self, hurries):
+        if not hurries:
+            subprocess.run(self.container["lifecycle"]["preStop"]["exec"]["command"], check=True)
         self.process.terminate()
         assert self.process.wait(self.spec["terminationGracePeriodSeconds"]) == 0
         self.plane.run(f"kubectl delete pod {self.name} --force")
 
 
 class Kubelet:
-    """Starts and stops the scheduled pods. Its DNS names them all, and is refreshed every `dns_seconds`."""
+    """Starts and stops the scheduled pods. Its DNS names them all, and is refreshed every `dns_seconds`.
 
-    def __init__(self, plane, service):
+    `images` maps an image to the folder of its program, which is otherwise on the PATH. A kubelet that
+    `hurries` skips the pauses of preStop and minReadySeconds.
+    """
+
+    def __init__(self, plane, service, images=None, hurries=False):
+        self.images, self.hurries = images or {}, hurries
         self.plane, self.service, self.pods = plane, service, {}
         self.hosts, self.dns_seconds, self.published_at = plane.folder / "hosts", 0, 0
         self.hosts.touch()
@@ -173,11 +186,11 @@ class Kubelet:
         for pod in self.plane.scheduled_pods():
             name = pod["metadata"]["name"]
             if "deletionTimestamp" in pod["metadata"]:
-                self.pods.pop(name).stop()
+                self.pods.pop(name).stop(self.hurries)
             elif name not in self.pods:
-                self.pods[name] = Pod(self.plane, pod, self.hosts)
+                self.pods[name] = Pod(self.plane, pod, self.hosts, self.images)
             else:
-                self.pods[name].probe()
+                self.pods[name].probe(self.hurries)
         if time.monotonic() >= self.published_at + self.dns_seconds:
             self.published_at = time.monotonic()
             with open(self.hosts, "r+") as hosts:

@@ -7,17 +7,61 @@ import pytest
 import redis
 
 from cluster import NAMESPACE, ControlPlane, Kubelet
+from release import RELEASES, V0_6
 from rig import eventually
 
 CHART = "packaging/kubernetes/chart"
 REQUIRED = "--set region=eu-west --set secret=a-secret-of-enough-bytes"
 SESSIONS = {f"session:{number}": b"in" for number in range(200)}
+WRONG_PASSWORD = redis.AuthenticationError, redis.ResponseError  # The class depends on the version.
 
 
 @pytest.fixture(scope="module")
 def plane(tmp_path_factory):
     with contextlib.ExitStack() as stack:
         yield ControlPlane(tmp_path_factory.mktemp("plane"), stack)
+
+
+def render(values, name="shop"):
+    """Returns the manifests, or else Helm's error."""
+    lines = [line for line in ("region: eu", "secret: a-secret-of-enough-bytes") if line[:7] not in values]
+    done = subprocess.run(["helm", "template", name, CHART, "-f", "-"], input="\n".join([*lines, values]),
+                          text=True, capture_output=True)
+    return done.stdout or done.stderr
+
+
+def remove(plane, release):
+    plane.run(f"helm uninstall {release}")
+    plane.run("kubectl delete pods --all --force")
+    plane.run("kubectl delete nodes --all")
+
+
+@pytest.mark.parametrize("values, name, remedy", [
+    ("settings:\n  kept_keys:\n  - cart:", "kept_keys", '"map[cart:<nil>]"'),
+    ("settings: {kept_keys: ['a,b']}", "kept_keys", "list its parts"), ("region: no", "region", '"false"'),
+    ("settings: {cluster: 1.10}", "cluster", '"1.1"'), ("seeds: [us: 7400]", "seeds", "quotes"),
+    ("password: 12345678", "password", ".data.password"), ("password: 0", "password", ".data.password"),
+    ("otherPassword: 0123", "otherPassword", ".data.other-password"),
+    ("secret: 123456789012345678901234", "secret", ".data.secret"),
+    (r'secret: "a-secret-of-enough-bytes\nand-a-second-secret"', "needs password", ".data.password"),
+    ("volumeSize: 4400M", "would not fit", "--cascade=orphan"), ("volumeSize: 20", "volumeSize", "string"),
+    ("image: {tag: new}", "image", "string"), ("podLabels: {tier: 1.10}", "podLabels", "string")])
+def test_a_harmful_value_is_refused_with_a_remedy(values, name, remedy):
+    error = render(values)
+    assert "Error: " in error and name in error and remedy in error
+
+
+@pytest.mark.parametrize("values, text", [
+    ("enabled: true\nglobal: {any: 1}", 'storage: "8632Mi"'), ("volumeSize: 4.5GiB", 'storage: "4.5Gi"'),
+    ("settings: {cluster: 20240101}", '"20240101"'), ("settings: {allow_flush: false}", 'value: "false"'),
+    ("settings: {kept_keys: [$a, 7]}", '"$$a,7"'), (r'secret: "a-secret-of-enough-bytes\n"', "kind: Secret")])
+def test_a_harmless_value_is_rendered(values, text):
+    assert text in render(values)
+
+
+@pytest.mark.parametrize("name", ["1shop", "shop.eu", "s" * 53])
+def test_a_release_name_must_suit_kubernetes(name):
+    assert "would refuse the release name" in render("", name)
 
 
 @pytest.mark.parametrize("flags, cause", [
@@ -31,7 +75,7 @@ def test_a_mistake_in_the_values_is_named(flags, cause):
 
 @pytest.mark.parametrize("values", [
     "otherPassword:", "otherPassword: ~", "otherPassword: false", "password:", "seeds: [us, null]",
-    "settings: {zone: null}", "settings: {kept_keys: [null]}"])
+    "settings: {zone: null}", "settings: {kept_keys: [null]}", "settings:"])
 def test_a_blank_value_counts_as_unset(values):
     def rendered(text):
         return subprocess.check_output(["helm", "template", CHART, *REQUIRED.split(), "-f", "-"], input=text,
@@ -47,12 +91,95 @@ def test_a_blank_value_counts_as_unset(values):
 def test_pods_are_admitted_and_scheduled_without_zones(plane):
     for name in "xyz":
         plane.add_node(name, None)
-    plane.run(f"helm install plain {CHART} {REQUIRED} --set seedService.enabled=true --set seeds={{us,ap}}")
+    plane.run(f"helm install plain {CHART} {REQUIRED} -f -", document={
+        "seedService": {"enabled": True}, "seeds": ["us", "ap"],
+        "podLabels": {"team": "web", "app.kubernetes.io/name": "other"},
+        "podAnnotations": {"prometheus.io/scrape": "false"},
+        "extraVolumes": [{"name": "tls", "secret": {"secretName": "tls"}}],
+        "extraVolumeMounts": [{"name": "tls", "mountPath": "/etc/tls"}]})
     eventually(lambda: len(plane.scheduled_pods()) == 3, "the scheduling")
-    assert plane.scheduled_pods()[0]["spec"]["containers"][0]["resources"]["limits"] == {"memory": "7524Mi"}
-    plane.run("helm uninstall plain")
-    plane.run("kubectl delete pods --all --force")
-    plane.run("kubectl delete nodes --all")
+    pod = plane.scheduled_pods()[0]
+    assert pod["spec"]["containers"][0]["resources"]["limits"] == {"memory": "7524Mi"}
+    assert pod["spec"]["containers"][0]["volumeMounts"][-1]["mountPath"] == "/etc/tls"
+    assert pod["metadata"]["labels"]["team"] == "web"
+    assert pod["metadata"]["annotations"] == {"prometheus.io/scrape": "false", "prometheus.io/port": "9121"}
+    remove(plane, "plain")
+
+
+def test_an_old_release_upgrades_grows_and_rotates_its_credentials_without_losing_a_session(plane):
+    def upgrade(check=True, **values):
+        return plane.run(f"helm upgrade aged {CHART} --reuse-values -f -", document=values, check=check)
+
+    def addresses():
+        return {pod.ip for pod in kubelet.pods.values() if pod.is_ready}
+
+    def answers(word):
+        """Returns how many ready members accept the password. Each of them must have all sessions."""
+        count = 0
+        for address in addresses():
+            with redis.Redis(address, password=word) as client, contextlib.suppress(*WRONG_PASSWORD):
+                assert client.mget(SESSIONS) == list(SESSIONS.values())
+                count += 1
+        return count
+
+    def await_one_cluster():
+        eventually(lambda: kubelet.pods["aged-0"].http("/status").startswith("OK: 3 members"), "one cluster")
+
+    def roll(**values):
+        old, deadline = addresses(), time.monotonic() + 600
+        upgrade(**values)
+        while not kubelet.step() or old & addresses():
+            assert answers(password) == len(addresses()) >= 2 and time.monotonic() < deadline
+            time.sleep(0.2)
+        assert answers(password) == 3
+
+    def rotate(**values):
+        upgrade(**values)
+        for pod in kubelet.pods.values():
+            pod.refresh_volumes()
+
+    def volume_size():
+        claim, = plane.get("statefulset/aged")["spec"]["volumeClaimTemplates"]
+        return claim["spec"]["resources"]["requests"]["storage"]
+
+    for release in {V0_6, RELEASES[-1]}:
+        release.prepare()
+    for name in "klm":
+        plane.add_node(name, f"zone-{name}")
+    plane.run(f"helm install aged {V0_6.source / CHART} {REQUIRED} --set capacity=292MiB,image=old")
+    images = {"old": V0_6.reference / "server"}
+    kubelet = Kubelet(plane, f"aged-members.{NAMESPACE}.svc", images, hurries=True)
+    eventually(kubelet.step, "three ready pods")
+    await_one_cluster()
+    password = plane.secret("aged")["password"].decode()
+    redis.Redis(addresses().pop(), password=password).mset(SESSIONS)
+    roll(image="new")
+
+    running, secrets = addresses(), ["a-secret-of-enough-bytes", "the-next-secret-of-the-members"]
+    assert "needs password" in upgrade(secret="\n".join(secrets), check=False).stderr
+    for lines in secrets, secrets[::-1], secrets[1:]:
+        rotate(secret="\n".join(lines), password=password)
+        assert answers(password) == 3
+    rotate(otherPassword="fresh")
+    eventually(lambda: answers("fresh") == answers(password) == 3, "both passwords")
+    rotate(password="fresh", otherPassword="")
+    eventually(lambda: answers(password) == 0, "the end of the old password")
+    password = "fresh"
+    assert kubelet.step() and addresses() == running
+
+    # The new pods know only the new secret, so they can join only if the running pods have read it.
+    roll(capacity="512MiB")
+    await_one_cluster()
+    assert "of 512.0 MiB" in kubelet.pods["aged-0"].http("/status") and volume_size() == "1Gi"
+
+    assert "would not fit" in upgrade(capacity="1GiB", check=False).stderr
+    assert "set it to 1Gi" in upgrade(volumeSize="3Gi", check=False).stderr
+    running = addresses()
+    plane.run("kubectl delete statefulset aged --cascade=orphan")
+    upgrade(volumeSize="3Gi")
+    eventually(lambda: plane.get("statefulset/aged")["status"].get("updatedReplicas") == 3, "the adoption")
+    assert kubelet.step() and addresses() == running and answers(password) == 3 and volume_size() == "3Gi"
+    remove(plane, "aged")
 
 
 def test_a_rolling_update_behind_old_dns_keeps_sessions_and_locks(plane):
