@@ -180,7 +180,8 @@ class _Cached:
 
         def load(key: Key, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
             prepare()
-            return self._load(key, args, kwargs, tuple.__new__(Terms, (ShelfCodec(shelf, key, codec),) + rest))
+            own = ShelfCodec(shelf, key, codec, self._typed.verbatim if self._typed else ())
+            return self._load(key, args, kwargs, tuple.__new__(Terms, (own,) + rest))
 
         def call(*args: Any, **kwargs: Any) -> Any:
             if (value := reuse_call(rows, args, kwargs, unused)) is not MISSING:

@@ -76,10 +76,11 @@ class Shelf:
 class ShelfCodec:
     """The codec of one call that the shelf could not answer."""
 
-    verbatim: tuple[type, ...] = ()
+    keeps = True
 
-    def __init__(self, shelf: Shelf, key: Key, codec: Codec) -> None:
+    def __init__(self, shelf: Shelf, key: Key, codec: Codec, verbatim: tuple[type, ...]) -> None:
         self.encode: Callable[[Any], bytes] = codec.encode
+        self.verbatim = verbatim
         self.decode = self.decoder = functools.partial(shelf.decode, key, codec)
 
 

@@ -39,6 +39,7 @@ class Typed:
         self._warn = warn
         self._obstacle = "it has no return annotation or type= other than Any; add one"
         self.verbatim: tuple[type, ...] = ()  # Results of these types come back the same without a check.
+        self.keeps = False
 
     @functools.cached_property
     def _kind(self) -> Any:

@@ -82,9 +82,12 @@ class Load:
                 self.replica.unshared_loads += 1
             return
         chosen = _terms.in_namespace(chosen, self.options, self.terms, self.hit is not None)
-        self._has_led, self._data, self._result = True, data, result
+        self.note_delivered(result, data)
         self._has_as_of = chosen is not None and chosen.as_of is not None
         promise.fulfil(data, chosen, True)
+
+    def note_delivered(self, result: Any, data: bytes | None) -> None:
+        self._has_led, self._data, self._result = True, data, result
 
     def fail(self, promise: _core.Promise, error: Exception) -> bool:
         """Passes the loader's exception to the waiters. Returns False if the load has already ended."""

@@ -31,6 +31,7 @@ class Unstorable(Exception):
 
 class ResultCodec(Codec, Protocol):
     verbatim: tuple[type, ...]  # A fresh result of one of these types need not be decoded.
+    keeps: bool  # `decode` keeps its objects, so it must see those results too.
 
     @property
     def decoder(self) -> Callable[[bytes], Any] | None:

@@ -4,14 +4,19 @@ import contextvars
 import functools
 import threading
 import types
-from typing import Any
+from typing import Any, NoReturn
 
 from .. import _core
 from .._options import EntryOptions, Key
-from .._replica import MISSING, GreenCall
-from . import _task_loads, _terms
+from .._replica import MISSING, GreenCall, Replica
+from . import _running, _task_loads, _terms
 from ._load import Load
 from ._terms import NO_ROW, Compute, Terms
+
+
+def _refuse(coroutine: Any) -> NoReturn:
+    coroutine.close()
+    raise TypeError("geolru: the loader is a coroutine function; use `await aget_or_load(...)`")
 
 
 class _ThreadLoad(Load):
@@ -30,10 +35,8 @@ class _ThreadLoad(Load):
         loading = self.loading(is_awaited)
         try:
             loading.enter()
-            result = self.compute()
-            if type(result) is types.CoroutineType:
-                result.close()
-                raise TypeError("geolru: the loader is a coroutine function; use `await aget_or_load(...)`")
+            if type(result := self.compute()) is types.CoroutineType:
+                _refuse(result)
             self.fulfil(promise, result)
         except Exception as error:
             if not self.fail(promise, error):
@@ -60,18 +63,21 @@ class _ThreadLoad(Load):
         stale = self.options.stale_if_error
         return (self.replica.serves_stale if stale is None else stale > 0) and not self.needs_caller()
 
+    def conclude(self) -> Any:
+        """Returns the outcome of an uncontended load whose loader has run."""
+        try:
+            if self._data is not None and self.call.has_loaded(self._data):
+                typed = self.terms.typed
+                is_verbatim = typed and type(self._result) in typed.verbatim and not typed.keeps
+                return self._result if is_verbatim else self._decoded(self._data)
+            self.replica.blocking(self.call).wait()
+            return self.outcome()
+        finally:
+            self.leave()
+
     def finish(self) -> Any:
-        """A miss that gets its promise at once is uncontended, and needs none of the records of a wait."""
         call, replica = self.call, self.replica
         try:
-            if (self.hit is None and self.name not in replica.process.loads and not self._may_leave_early()
-                    and (promise := call.wait(0))):
-                self._run(promise, True)
-                if self._data is not None and call.has_loaded(self._data):
-                    is_verbatim = (typed := self.terms.typed) and type(self._result) in typed.verbatim
-                    return self._result if is_verbatim else self._decoded(self._data)
-                replica.blocking(call).wait()
-                return self.outcome()
             self._context: contextvars.Context = contextvars.copy_context()
             if self.hit is None or self.needs_caller():
                 return self._wait()
@@ -106,6 +112,41 @@ class _ThreadLoad(Load):
         return self.outcome()
 
 
+def _finish(replica: Replica, call: _core.Call, key: Key, compute: Compute, options: EntryOptions | None,
+            terms: Terms) -> Any:
+    """A miss that gets its promise at once is uncontended, and needs none of the records of a wait.
+
+    If its result is a plain string, the extension encodes and stores it, and not even a `Load` is made.
+    """
+    name = replica, key.encode() if isinstance(key, str) else key
+    if (name in replica.process.loads or options and options.wait_at_most is not None
+            or call.hit() is not None or not (promise := call.wait(0))):
+        return _ThreadLoad(replica, call, key, compute, options, terms).finish()
+    loading, typed, data = _running.Loading(replica, (name,)), terms.typed, None
+    try:
+        loading.enter()
+        if (kind := type(result := compute())) is types.CoroutineType:
+            _refuse(result)
+        if typed and kind in typed.verbatim and not terms.condition and (data := _core.pack_string(result)):
+            promise.fulfil(data, _terms.in_namespace(None, options, terms, False), True)
+            if call.has_loaded(data):
+                return typed.decode(data) if typed.keeps else result
+        load = _ThreadLoad(replica, call, key, compute, options, terms)
+        if data:
+            load.note_delivered(result, data)
+        else:
+            load.fulfil(promise, result)
+    except Exception as error:
+        load = _ThreadLoad(replica, call, key, compute, options, terms)
+        if not load.fail(promise, error):
+            raise
+    finally:
+        loading.is_active = False
+        promise.abandon()
+        loading.leave()
+    return load.conclude()
+
+
 def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: EntryOptions | None,
                 terms: Terms = _terms.PLAIN, no_row: Any = None) -> Any:
     """Returns the value, or `no_row` if the source has none."""
@@ -129,7 +170,7 @@ def complete(cache: _core.Reader, key: Key, compute: Compute, options: EntryOpti
         while True:
             if type(call := value) is _core.Call:
                 try:
-                    value = _ThreadLoad(replica, call, key, compute, options, terms).finish()
+                    value = _finish(replica, call, key, compute, options, terms)
                     continue
                 except _core.Abandoned:
                     pass
