@@ -68,6 +68,19 @@ def test_an_interruption_at_any_step_reaches_the_caller_and_spares_the_key(cache
     assert step > 20 and loads.count(-1) == 1
 
 
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, Deadline, ValueError])
+@pytest.mark.parametrize("result", ["text", ["text"]])
+def test_an_interrupted_miss_without_options_leaves_its_key_cachable(cache, kind, result):
+    cached = cache.cached(key="{row}", type=type(result))(lambda row: result)
+    step = 0
+    cached(-1)
+    while error := interrupted(lambda: cached(step), step, kind):
+        assert cache.get_or_load(str(step), lambda key: result, wait_at_most=0) == result, error
+        assert str(step) in cache
+        step += 1
+    assert step > 20
+
+
 def test_a_result_that_does_not_decode_is_loaded_once_for_each_call(said):
     def load(key):
         loads.append(key)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from . import _envelope, _objects
+from ._errors import raise_unless_repeated
 
 
 class Codec(Protocol):
@@ -55,6 +56,7 @@ class Msgpack:
         try:
             data: bytes = packer.pack(value)
         except (TypeError, ValueError, OverflowError, RecursionError) as error:
+            raise_unless_repeated(error, packer.pack, value)
             raise _refusal("msgpack", value, error, _WAYS_OUT) from error
         if len(data) <= 1 << 20:
             self._idle.packer = packer
@@ -93,6 +95,7 @@ class Json:
         try:
             return self._dump(value).encode()
         except (TypeError, ValueError, RecursionError) as error:
+            raise_unless_repeated(error, self._dump, value)
             raise _refusal("json", value, error, _WAYS_OUT) from error
 
     def decode(self, data: bytes, /) -> Any:
@@ -122,6 +125,7 @@ class Pickle:
         try:
             return pickle.dumps(value, protocol=5)  # Fixed, so that nodes may run different Pythons.
         except (pickle.PicklingError, TypeError, AttributeError, ValueError, RecursionError) as error:
+            raise_unless_repeated(error, pickle.dumps, value, 5)
             raise _refusal("pickle", value, error, "cache its data instead, or pass a codec object with "
                            "encode and decode") from error
 

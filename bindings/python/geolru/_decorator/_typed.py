@@ -124,7 +124,8 @@ class Typed:
         encode, fingerprint = self._codec.encode, self._shape.fingerprint
         try:
             native = encode(value)
-        except TypeError:
+        except TypeError as error:
+            raise_unless_repeated(error, encode, value)
             native = None
         if native is not None:
             needs_envelope = self._has_numbered_member(value)
