@@ -16,7 +16,8 @@ from ._terms import NO_ROW, Compute, Terms
 
 def _refuse(coroutine: Any) -> NoReturn:
     coroutine.close()
-    raise TypeError("geolru: the loader is a coroutine function; use `await aget_or_load(...)`")
+    raise TypeError("geolru: the loader is a coroutine function; use `await aget_or_load(...)`, or put "
+                    "cached() directly above the `async def`")
 
 
 class _ThreadLoad(Load):
