@@ -50,7 +50,8 @@ struct Health {
   std::vector<Problem> problems = {};  ///< Empty in health.
   /// The node is ready, and has pulled its share of the region's keys from its neighbours, or there is
   /// nothing to pull. In a rolling restart, wait for this before the next node stops. A node stays warm.
-  /// A member does not become warm while more of its seeds refuse it than it hears other members.
+  /// A member does not become warm while more of its seeds refuse it than it hears other members. Nor
+  /// does it, for up to `snapshot_max_age`, while it withholds a snapshot, has no link, and its seeds time out.
   bool warm = false;
   /// The node has just started, and cannot tell yet whether a key is absent: it is not ready, or its snapshot
   /// is unconfirmed. Checked fetches that miss are unreachable meanwhile. During the first
