@@ -87,7 +87,8 @@ SavedState take_state(BlockReader& in) {
   if (const WallMs since = take_time(in); since != WallMs{}) state.witness_since = since;
   const auto confirmed = in.take<std::uint8_t>();
   state.was_confirmed = confirmed != 0;
-  state.holds_all = confirmed == 2;
+  state.holds_all = confirmed == 2 || confirmed == 4;
+  state.has_outrun_peer = confirmed >= 3;
   if (in.version() >= 2) {
     state.doubted_up_to = Hlc{in.take<std::uint64_t>()};
     in.require(state.doubted_up_to <= state.closed, "a stamp is later than the close");
@@ -237,6 +238,9 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const R
   const Hlc closed = restored.state.closed;
   check_age(age, restart, store.options());
   restored.is_late = age > restart.max_age;
+  // That peer would resync, and drop all the values that a late snapshot skips.
+  if (restored.is_late && restored.state.has_outrun_peer)
+    reject_snapshot("it is too old: snapshot_max_age has passed, and a cut had outlasted the reserve");
   if (!store.clock().admit(closed, now)) {
     reject_snapshot("it is from the future: its last stamp is ", closed.ms() - now,
                     " ahead of the clock; check the time synchronisation of this host");

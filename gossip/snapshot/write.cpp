@@ -98,7 +98,8 @@ void put_state(BlockWriter& out, const SavedState& state, std::uint32_t version)
   out.put(state.closed.raw);
   put_time(out, state.down_since);
   put_time(out, state.witness_since.value_or(WallMs{}));
-  out.put(static_cast<std::uint8_t>(state.was_confirmed ? 1 + state.holds_all : 0));
+  out.put(
+      static_cast<std::uint8_t>(state.was_confirmed ? 1 + state.holds_all + 2 * state.has_outrun_peer : 0));
   if (version >= 2) {
     out.put(state.doubted_up_to.raw);
     put_time(out, state.last_down_since);

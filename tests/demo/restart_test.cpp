@@ -390,6 +390,32 @@ TEST_CASE("restart: a late member costs its peers no value, and gets its share b
   CHECK(r.serves(0));
 }
 
+TEST_CASE("restart: a late member that had outrun a peer gives its snapshot up", "[sim]") {
+  Restarts r{2};
+  for (const NodeId node : {0, 1}) r.world.network().cut(node, 1 - node);
+  r.run(30s);
+  for (int i = 0; i < 2'000; ++i) r.world.erase(0, std::to_string(i)), r.run(2ms);
+  r.world.leave(0);
+  r.run(11min);
+  REQUIRE(r.world.has_snapshot(0));
+  r.world.network().heal_all();
+  r.world.start(0);
+  r.run(20s);
+  for (const NodeId node : {0, 1}) CHECK(r.serves(node));
+}
+
+TEST_CASE("restart: writes between the stops of two members cost no late snapshot", "[sim]") {
+  Restarts r{2};
+  r.world.set(0, "session", 1h);
+  r.close(0);
+  r.run(30s);
+  for (int i = 0; i < 2'000; ++i) r.world.erase(1, std::to_string(i)), r.run(2ms);
+  r.close(1);
+  r.run(11min);
+  r.start({0, 1}, 20s);
+  for (const NodeId node : {0, 1}) CHECK(r.world.look_up(node, "session"));
+}
+
 TEST_CASE("restart: silent seeds keep a withholding member from becoming warm", "[sim]") {
   Restarts r{2};
   r.close(0);

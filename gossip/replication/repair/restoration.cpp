@@ -56,7 +56,12 @@ SavedState Restoration::save(Now now) {
     if (cluster_.membership.find(origin) == nullptr && now.steady - heard_at < timing::member_lifetime)
       awaited.insert(origin);
   }
+  const Hlc forgotten = unsafe_up_to(store_.gc_horizons(), Stamps{});
+  const bool has_overflowed =
+      !unconfirmed_ && cluster_.absences.acknowledged(true).value_or(forgotten) < forgotten;
   for (const Member* member : cluster_.peers.members_not_replaced()) {
+    if (has_overflowed && !member->left && cluster_.watermarks.of(member->origin) < forgotten)
+      saved.has_outrun_peer = true;
     const bool has_ended =
         member->left && !member->returns && cluster_.watermarks.of(member->origin) >= member->stamp;
     if (has_ended) {
