@@ -64,7 +64,7 @@ def _digest(value: Any, seen: set[int], depth: int = 16) -> int:
         return hash((kind, hex(value) if kind is int else value))  # -1 and -2 have the same hash.
     if not depth or id(value) in seen or issubclass(kind, INFRASTRUCTURE):
         return 0
-    if kind is types.FunctionType:
+    if issubclass(kind, types.FunctionType):
         parts = [hash(value.__code__), value.__defaults__, value.__kwdefaults__, *closure_of(value).values()]
     elif kind in (types.MethodType, types.BuiltinMethodType, types.MethodWrapperType):
         parts = [getattr(value, "__name__", None), id(value.__self__)]

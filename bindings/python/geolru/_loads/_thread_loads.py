@@ -3,7 +3,7 @@ import asyncio
 import contextvars
 import functools
 import threading
-import types
+from types import CoroutineType
 from typing import Any, NoReturn
 
 from .. import _core
@@ -36,7 +36,7 @@ class _ThreadLoad(Load):
         loading = self.loading(is_awaited)
         try:
             loading.enter()
-            if type(result := self.compute()) is types.CoroutineType:
+            if type(result := self.compute()) is CoroutineType:
                 _refuse(result)
             self.fulfil(promise, result)
         except Exception as error:
@@ -126,7 +126,7 @@ def _finish(replica: Replica, call: _core.Call, key: Key, compute: Compute, opti
     loading, typed, data = _running.Loading(replica, (name,)), terms.typed, None
     try:
         loading.enter()
-        if (kind := type(result := compute())) is types.CoroutineType:
+        if (kind := type(result := compute())) is CoroutineType:
             _refuse(result)
         if typed and kind in typed.verbatim and not terms.condition and (data := _core.pack_string(result)):
             promise.fulfil(data, _terms.in_namespace(None, options, terms, False), True)
