@@ -3,6 +3,7 @@ import asyncio
 import dataclasses
 import datetime
 import functools
+import gc
 import itertools
 import sys
 import warnings
@@ -41,6 +42,7 @@ def interrupted(call, step, kind):
             raise kind
 
     steps = itertools.count()
+    gc.disable()  # Python also ignores errors in the weak references' callbacks of other tests' garbage.
     try:
         sys.setprofile(profile)
         call()
@@ -48,6 +50,7 @@ def interrupted(call, step, kind):
         return error
     finally:
         sys.setprofile(None)
+        gc.enable()
     assert next(steps) <= step, "the interruption was swallowed"
 
 
