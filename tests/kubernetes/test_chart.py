@@ -45,6 +45,9 @@ def remove(plane, release):
     ("secret: 123456789012345678901234", "secret", ".data.secret"),
     (r'secret: "a-secret-of-enough-bytes\nand-a-second-secret"', "needs password", ".data.password"),
     ("volumeSize: 4400M", "would not fit", "--cascade=orphan"), ("volumeSize: 20", "volumeSize", "string"),
+    ('password: p\nsecret: "a-secret-of-enough-bytes\\nshort"', "secret", "16 bytes"),
+    ('secret: "#a-secret-of-enough-bytes"', "secret", "comment"), (r'password: "\n"', "password", "blank"),
+    ("extraVolumes: [name: data]", "extraVolumes", "another name"),
     ("image: {tag: new}", "image", "string"), ("podLabels: {tier: 1.10}", "podLabels", "string")])
 def test_a_harmful_value_is_refused_with_a_remedy(values, name, remedy):
     error = render(values)
@@ -57,6 +60,11 @@ def test_a_harmful_value_is_refused_with_a_remedy(values, name, remedy):
     ("settings: {kept_keys: [$a, 7]}", '"$$a,7"'), (r'secret: "a-secret-of-enough-bytes\n"', "kind: Secret")])
 def test_a_harmless_value_is_rendered(values, text):
     assert text in render(values)
+
+
+def test_fullname_override_replaces_the_release_name_everywhere():
+    values = "seedService: {enabled: true}"
+    assert render(f"{values}\nfullnameOverride: carts") == render(values, "carts") != render(values)
 
 
 @pytest.mark.parametrize("name", ["1shop", "shop.eu", "s" * 53])

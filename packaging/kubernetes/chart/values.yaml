@@ -9,6 +9,7 @@ otherPassword: ""  # A second accepted password, during a rotation.
 # The name of a Secret of your own, with the keys secret, password and other-password. The last may be empty.
 existingSecret: ""
 
+fullnameOverride: ""  # Names the objects instead of the release. A later change leaves the old volumes behind.
 image: registry.example/geolru-server:0.7.0  # Build it from packaging/kubernetes/Dockerfile.
 imagePullSecrets: []
 replicas: 3

@@ -1,6 +1,10 @@
+{{- define "geolru.fullname" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
 {{- define "geolru.labels" -}}
 app.kubernetes.io/name: geolru
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/instance: {{ include "geolru.fullname" . | quote }}
 {{- end }}
 
 {{/* Converts a size to MiB. As in the server, all units are powers of 1,024. */}}
@@ -26,7 +30,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- $text := and (kindIs "float64" .) (not $isList) | ternary (toJson .) (toString .) }}
 {{- $isAltered := or (kindIs "bool" .) (and (kindIs "float64" .) (not (regexMatch "^-?[0-9]{1,15}$" $text))) }}
 {{- if or (kindIs "map" .) (kindIs "slice" .) (and $isText $isAltered) }}
-{{- fail (printf "%s: YAML has read %s, which is no text; put it in quotes. To keep what a running release uses, write %q" $name (toJson .) $text) }}
+{{- fail (printf "%s: YAML has read %s, which is no text; put it in quotes, as in \"session:\". To keep what a running release uses, write %q" $name (toJson .) $text) }}
 {{- else if and $isList (hasSuffix "keys" $name) (regexMatch "[,\n]" (trim $text)) }}
 {{- fail (printf "%s: the server would split %q; shorten it. To keep what a running release uses, list its parts" $name .) }}
 {{- end }}
@@ -37,6 +41,6 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{/* Takes the chart's context and a key of its Secret, and returns the command that prints the value. */}}
 {{- define "geolru.reveal" -}}
 {{- $key := last . }}{{ with first . -}}
-kubectl -n {{ .Release.Namespace }} get secret {{ .Values.existingSecret | default .Release.Name }} -o jsonpath='{.data.{{ $key }}}' | base64 -d
+kubectl -n {{ .Release.Namespace }} get secret {{ .Values.existingSecret | default (include "geolru.fullname" .) }} -o jsonpath='{.data.{{ $key }}}' | base64 -d
 {{- end }}
 {{- end }}

@@ -1,7 +1,11 @@
-{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $fullname := include "geolru.fullname" . -}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $fullname }}
 {{- /* The name must suit a service, and leave room for a hash in the pods' label controller-revision-hash. */}}
-{{- if not (or $installed (regexMatch "^[a-z][-a-z0-9]{0,51}$" .Release.Name)) }}
-{{- fail (printf "Kubernetes would refuse the release name %s; begin with a letter, and use at most 52 letters, digits and hyphens" .Release.Name) }}
+{{- if not (or $installed (regexMatch "^[a-z][-a-z0-9]{0,51}$" $fullname)) }}
+{{- fail (printf "Kubernetes would refuse the release name %s; begin with a letter, and use at most 52 letters, digits and hyphens" $fullname) }}
+{{- end }}
+{{- range .Values.extraVolumes }}
+{{- if has .name (list "data" "secret") }}{{ fail (printf "extraVolumes: the chart has its own volume %s; choose another name" .name) }}{{ end }}
 {{- end }}
 {{- $capacity := include "geolru.mib" .Values.capacity | int }}
 {{- $reserve := include "geolru.mib" .Values.reserve | int }}
@@ -11,7 +15,7 @@
 {{- $present := "" }}
 {{- with $installed }}{{ $present = (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}{{ end }}
 {{- $volume := coalesce .Values.volumeSize $present $derived | trimSuffix "B" }}
-{{- $growing := printf "To grow installed volumes, raise spec.resources.requests.storage of each PersistentVolumeClaim data-%[1]s-N with `kubectl -n %[2]s edit pvc`, run `kubectl -n %[2]s delete statefulset %[1]s --cascade=orphan`, which keeps the pods, and upgrade with the new volumeSize" .Release.Name .Release.Namespace }}
+{{- $growing := printf "To grow installed volumes, raise spec.resources.requests.storage of each PersistentVolumeClaim data-%[1]s-N with `kubectl -n %[2]s edit pvc`, run `kubectl -n %[2]s delete statefulset %[1]s --cascade=orphan`, which keeps the pods, and upgrade with the new volumeSize" $fullname .Release.Namespace }}
 {{- if lt (include "geolru.quantity" $volume | int64) $snapshot }}
 {{- fail (printf "a snapshot of capacity and reserve (%dMi) would not fit into volumes of %s; keep those values lower, or use a volumeSize of %s. %s" $snapshot $volume $derived $growing) }}
 {{- else if and $present (ne (include "geolru.quantity" $volume) (include "geolru.quantity" $present)) }}
@@ -19,7 +23,7 @@
 {{- end }}
 {{- /* The manual's sum for a member, its followers and its Redis clients. */}}
 {{- $memory := add $capacity (div $capacity 5) $reserve 64 (div $capacity 3) 512 384 64 }}
-{{- $seeds := printf "%s-members.%s.svc" .Release.Name .Release.Namespace }}
+{{- $seeds := printf "%s-members.%s.svc" $fullname .Release.Namespace }}
 {{- with .Values.seeds }}{{ $seeds = print $seeds "," (include "geolru.value" (list "seeds" .)) }}{{ end }}
 {{- $own := dict "region" (required "set region, such as eu-west" .Values.region) "seeds" $seeds
   "capacity_bytes" (printf "%dMiB" $capacity) "reserve_bytes" (printf "%dMiB" $reserve)
@@ -29,11 +33,11 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote $fullname }}
   labels: {{- include "geolru.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
-  serviceName: {{ .Release.Name }}-members
+  serviceName: {{ $fullname }}-members
   # After a full stop, the snapshots are served only once all pods are back.
   podManagementPolicy: Parallel
   # DNS answers are cached for 30 s. With this pause, a new pod always finds its predecessor in the update.
@@ -122,7 +126,7 @@ spec:
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: secret
-          secret: {secretName: {{ .Values.existingSecret | default .Release.Name | quote }}, defaultMode: 0440}
+          secret: {secretName: {{ .Values.existingSecret | default $fullname | quote }}, defaultMode: 0440}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata: {name: data}
@@ -137,7 +141,7 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote $fullname }}
   labels: {{- include "geolru.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1

@@ -1,8 +1,9 @@
+{{- $fullname := include "geolru.fullname" . -}}
 # For Redis clients.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote $fullname }}
   labels: {{- include "geolru.labels" . | nindent 4 }}
 spec:
   selector: {{- include "geolru.labels" . | nindent 4 }}
@@ -13,7 +14,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-members
+  name: {{ $fullname }}-members
   labels: {{- include "geolru.labels" . | nindent 4 }}
 spec:
   clusterIP: None
@@ -27,7 +28,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-seed
+  name: {{ $fullname }}-seed
   labels: {{- include "geolru.labels" . | nindent 4 }}
   annotations: {{- toYaml .Values.seedService.annotations | nindent 4 }}
 spec:
