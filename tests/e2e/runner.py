@@ -13,6 +13,9 @@ import traceback
 
 import harness
 
+sys.path.append(str(harness.TOP / "tests/support"))
+from own_network import take_own_network  # noqa: E402
+
 
 def parse_arguments(description):
     parser = argparse.ArgumentParser(description=description,
@@ -48,7 +51,8 @@ def run_case(case, arguments, logs):
 
 def run_all(cases, arguments, logs):
     """Yields (case, outcome) in order; those that measure run by themselves."""
-    pool = concurrent.futures.ThreadPoolExecutor(arguments.jobs)
+    # A node keeps dialling a stopped seed, whose port another case in the same network may get.
+    pool = concurrent.futures.ThreadPoolExecutor(arguments.jobs, initializer=take_own_network)
     try:
         together = [(case, pool.submit(run_case, case, arguments, logs)) for case in cases if not case.alone]
         for case, future in together:
