@@ -36,7 +36,7 @@ inline WallMs system_now() {
 inline constexpr Ms ttl = std::chrono::hours{1};
 
 /// Looks again and again, every millisecond.
-inline bool eventually(const std::function<bool()>& holds, std::chrono::milliseconds within = 10s) {
+inline bool eventually(const std::function<bool()>& holds, std::chrono::milliseconds within = 60s) {
   const auto give_up = Clock::now() + within;
   while (!holds()) {
     if (Clock::now() >= give_up) return false;

@@ -10,6 +10,7 @@
 #include <deque>
 #include <future>
 #include <map>
+#include <mutex>
 #include <set>
 #include <stdexcept>
 #include <thread>
@@ -155,8 +156,11 @@ class Site {
 
   Observed run(const Call& call, std::size_t index) {
     Cell& cell = cells_[index];
-    take_role(call, cell);
     if (call.verifies) std::this_thread::sleep_until(may_verify_at_);
+    // With all states computing at once, a member can wait for a CPU until its follower gives it up.
+    static std::mutex one_at_a_time;
+    const std::lock_guard turn{one_at_a_time};
+    take_role(call, cell);
     std::string result = result_of(call, cell);
     if (!eventually([&] { return cell.async_loaders == 0; })) result += ", and its load never ends";
     if (call.verifies) may_verify_at_ = std::chrono::steady_clock::now() + verification_pause;

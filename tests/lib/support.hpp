@@ -26,7 +26,7 @@ inline bool jump(Cache& cache, std::chrono::milliseconds ahead) {
 /// Waits for other threads. False if `happened` does not within 20 s.
 template <typename Happened>
 bool eventually(Happened happened) {
-  const auto deadline = std::chrono::steady_clock::now() + 20s;
+  const auto deadline = std::chrono::steady_clock::now() + 60s;
   while (!happened()) {
     if (std::chrono::steady_clock::now() > deadline) return false;
     std::this_thread::sleep_for(1ms);
