@@ -22,11 +22,17 @@ class Sieve final : public EvictionPolicy {
     }
     Sample unvisited = sample;
     unvisited.entries = sample.entries.first(count);
-    unvisited_.keep_first(unvisited);
     if (sample.seeks_unread) unread_.keep_first(unvisited);
+    const auto newest = std::ranges::partition(unvisited.entries, [&](const Candidate& each) {
+      return ticks::age_of(each.use.tick, sample.now) > newest_ticks;
+    });
+    if (!newest.empty()) newest_.keep_oldest({newest, sample.now});
+    unvisited.entries = unvisited.entries.first(count - newest.size());
+    unvisited_.keep_first(unvisited);
   }
-  Index::Cell choose(MayGo which, const Block* spare, Sampling) override {
+  Index::Cell choose(MayGo which, const Block* spare, Sampling sampling) override {
     const Index::Cell first = unvisited_.take(spare);
+    if (!first && which == MayGo::any && sampling == Sampling::ended) return newest_.take(spare);
     // If the first was passed over, it waits for the hand's next round, so that it does not hide the others
     // from `peek`.
     return which == MayGo::any ? first : unread_.take(spare);
@@ -38,6 +44,7 @@ class Sieve final : public EvictionPolicy {
   void prepare(MayGo which) const override { (which == MayGo::any ? unvisited_ : unread_).prefetch_first(); }
   void forget() override {
     unvisited_.clear();
+    newest_.clear();
     unread_.clear();
   }
 
@@ -48,8 +55,10 @@ class Sieve final : public EvictionPolicy {
   /// Entries in a row that are spared, at most. Where all were read, one write would otherwise go round the
   /// shard.
   static constexpr unsigned spared_max = 1'024;
+  /// The hand may meet an entry before anybody could read it. So the shard's last writes go after all others.
+  static constexpr std::uint32_t newest_ticks = 32;
 
-  Pool unvisited_{Pool::Holds::any};
+  Pool unvisited_{Pool::Holds::any}, newest_{Pool::Holds::any};
   Pool unread_{Pool::Holds::unread};
   unsigned spared_ = 0;
 };

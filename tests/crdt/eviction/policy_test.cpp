@@ -157,5 +157,14 @@ TEST_CASE("sieve: an entry that was read goes when the hand has come by twice wi
   REQUIRE(met.choose() == read);
 }
 
+TEST_CASE("sieve: the last writes go after older unread entries, wherever the hand meets them",
+          "[eviction]") {
+  Met met{Eviction::sieve};
+  const Index::Cell newest = met.add({.tick = 998}), newer = met.add({.tick = 990}),
+                    old = met.add({.tick = 8});
+  met.meet({newest, newer, old}, 999);
+  for (const Index::Cell& next : {old, newer, newest}) CHECK(met.choose() == next);
+}
+
 }  // namespace
 }  // namespace geolru::crdt
