@@ -93,7 +93,9 @@ SavedState take_state(BlockReader& in) {
     state.doubted_up_to = Hlc{in.take<std::uint64_t>()};
     in.require(state.doubted_up_to <= state.closed, "a stamp is later than the close");
     state.last_down_since = take_time(in);
-    state.continues_downtime = in.take<std::uint8_t>() != 0;
+    const auto doubts = in.take<std::uint8_t>();
+    state.continues_downtime = (doubts & 1) != 0;
+    state.has_outrun_peer = state.has_outrun_peer || (doubts & 2) != 0;
   } else {
     state.doubted_up_to = state.was_confirmed ? Hlc{} : state.closed;
     state.last_down_since = state.down_since;

@@ -51,7 +51,8 @@ Census count_by_age(crdt::EngineStore& store, WallMs now) {
 /// Returns true if version 1 can express the state, whose reader derives these fields from the others.
 bool fits_version_1(const SavedState& state) {
   return state.doubted_up_to == (state.was_confirmed ? Hlc{} : state.closed) &&
-         state.last_down_since == state.down_since && !state.continues_downtime;
+         state.last_down_since == state.down_since && !state.continues_downtime &&
+         (state.was_confirmed || !state.has_outrun_peer);
 }
 
 void put_time(BlockWriter& out, WallMs time) {
@@ -103,7 +104,8 @@ void put_state(BlockWriter& out, const SavedState& state, std::uint32_t version)
   if (version >= 2) {
     out.put(state.doubted_up_to.raw);
     put_time(out, state.last_down_since);
-    out.put(static_cast<std::uint8_t>(state.continues_downtime));
+    out.put(static_cast<std::uint8_t>(state.continues_downtime +
+                                      2 * (state.has_outrun_peer && !state.was_confirmed)));
   }
   put_origins(out, state.awaited);
   put_origins(out, state.included);

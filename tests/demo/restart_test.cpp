@@ -393,8 +393,16 @@ TEST_CASE("restart: a late member costs its peers no value, and gets its share b
 TEST_CASE("restart: a late member that had outrun a peer gives its snapshot up", "[sim]") {
   Restarts r{2};
   for (const NodeId node : {0, 1}) r.world.network().cut(node, 1 - node);
+  // The member restarts (r), overflows its reserve (o), or waits until its peer's record has expired (w).
+  const std::string history = GENERATE("o", "ow", "ro", "or", "rwo", "orr");
+  INFO(history);
   r.run(30s);
-  for (int i = 0; i < 2'000; ++i) r.world.erase(0, std::to_string(i)), r.run(2ms);
+  for (const char step : history) {
+    if (step == 'r') r.world.leave(0), r.run(30s), r.world.start(0);
+    if (step == 'w') r.run(21min);
+    for (int i = 0; step == 'o' && i < 2'000; ++i) r.world.erase(0, std::to_string(i)), r.run(2ms);
+    r.run(1s);
+  }
   r.world.leave(0);
   r.run(11min);
   REQUIRE(r.world.has_snapshot(0));

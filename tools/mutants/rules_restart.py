@@ -69,7 +69,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [(READ, "if (restored.is_late)", "if (false)")],
      ["sim restart: a late member"]),
     ("restart: a late member makes no peer resync",
-     [(RESTORATION, "has_outrun_peer = true", "has_outrun_peer = false")],
+     [(RESTORATION, "= may_have_outrun_peer(now)", "= false")],
      ["sim restart: a late member that"]),
     ("restart: silent seeds delay the warmth",
      [(RESTORATION, "cluster_.dialer.are_seeds_silent()", "false")],

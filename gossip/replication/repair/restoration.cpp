@@ -37,7 +37,8 @@ SavedState Restoration::save(Now now) {
                    .was_confirmed = !unconfirmed_,
                    .included = {store_.self()},
                    .doubted_up_to = withheld_up_to(),
-                   .last_down_since = now.wall};
+                   .last_down_since = now.wall,
+                   .has_outrun_peer = may_have_outrun_peer(now)};
   crdt::raise_stamp(saved.watermarks, store_.self(), saved.closed);
   if (witness_since_) saved.witness_since = now.wall - (now.steady - *witness_since_);
   if (withholds() && !unconfirmed_->has_caught_up) {
@@ -56,12 +57,7 @@ SavedState Restoration::save(Now now) {
     if (cluster_.membership.find(origin) == nullptr && now.steady - heard_at < timing::member_lifetime)
       awaited.insert(origin);
   }
-  const Hlc forgotten = unsafe_up_to(store_.gc_horizons(), Stamps{});
-  const bool has_overflowed =
-      !unconfirmed_ && cluster_.absences.acknowledged(true).value_or(forgotten) < forgotten;
   for (const Member* member : cluster_.peers.members_not_replaced()) {
-    if (has_overflowed && !member->left && cluster_.watermarks.of(member->origin) < forgotten)
-      saved.has_outrun_peer = true;
     const bool has_ended =
         member->left && !member->returns && cluster_.watermarks.of(member->origin) >= member->stamp;
     if (has_ended) {
@@ -75,6 +71,23 @@ SavedState Restoration::save(Now now) {
   for (const Origin origin : saved.included) awaited.erase(origin);
   saved.awaited.assign(awaited.begin(), awaited.end());
   return saved;
+}
+
+/// Returns true if this node has forgotten writes that a peer lacks, unless it knows that the peer has stopped.
+bool Restoration::may_have_outrun_peer(Now now) const {
+  const Hlc forgotten = unsafe_up_to(store_.gc_horizons(), Stamps{});
+  // A run that starts during a partition knows the other side only from its snapshot.
+  const bool misses_former_peer = (unconfirmed_ || !witness_since_) && runs_missing(now) != 0;
+  if (misses_former_peer && (restored().has_outrun_peer || forgotten > restored().closed)) return true;
+  const Hlc acknowledged = cluster_.absences.acknowledged(true).value_or(forgotten);
+  if (acknowledged >= forgotten) return false;
+  Peers::Members behind = cluster_.peers.members_not_replaced();
+  std::erase_if(behind,
+                [&](const Member* each) { return cluster_.watermarks.of(each->origin) >= forgotten; });
+  const bool has_record_expired =
+      behind.empty() && !acknowledged.is_zero() &&
+      now.wall - acknowledged.ms() > timing::member_lifetime - timing::member_rewrite;
+  return has_record_expired || !std::ranges::all_of(behind, &Member::left);
 }
 
 /// Peers that are powered off are silent too, and may be waiting for this node. So the delay is limited.

@@ -95,6 +95,7 @@ class Restoration : Component {
   [[nodiscard]] Ms clock_correction(Now now) const;
   [[nodiscard]] WallMs at_earliest(Now now, WallMs saved) const;
   [[nodiscard]] std::size_t runs_missing(Now now) const;
+  [[nodiscard]] bool may_have_outrun_peer(Now now) const;
   [[nodiscard]] const SavedState& restored() const { return *options_.restart.restored; }
   [[nodiscard]] bool spans(Now now, const Heard& heard, WallMs down_since) const;
   void learn_witness(SteadyMs since);
