@@ -48,6 +48,7 @@ def remove(plane, release):
     ('password: p\nsecret: "a-secret-of-enough-bytes\\nshort"', "secret", "16 bytes"),
     ('secret: "#a-secret-of-enough-bytes"', "secret", "comment"), (r'password: "\n"', "password", "blank"),
     ("extraVolumes: [name: data]", "extraVolumes", "another name"),
+    ("podLabels: {app.kubernetes.io/name: shop}", "podLabels", "another label"),
     ("image: {tag: new}", "image", "string"), ("podLabels: {tier: 1.10}", "podLabels", "string")])
 def test_a_harmful_value_is_refused_with_a_remedy(values, name, remedy):
     error = render(values)
@@ -57,6 +58,8 @@ def test_a_harmful_value_is_refused_with_a_remedy(values, name, remedy):
 @pytest.mark.parametrize("values, text", [
     ("enabled: true\nglobal: {any: 1}", 'storage: "8632Mi"'), ("volumeSize: 4.5GiB", 'storage: "4.5Gi"'),
     ("settings: {cluster: 20240101}", '"20240101"'), ("settings: {allow_flush: false}", 'value: "false"'),
+    ("settings: {drain_timeout: 2m}", "Seconds: 204"), ("settings: {drain_timeout: 500ms}", "Seconds: 94"),
+    ("settings: {max_total_buffer_bytes: 1GiB}", "8676Mi"),
     ("settings: {kept_keys: [$a, 7]}", '"$$a,7"'), (r'secret: "a-secret-of-enough-bytes\n"', "kind: Secret")])
 def test_a_harmless_value_is_rendered(values, text):
     assert text in render(values)

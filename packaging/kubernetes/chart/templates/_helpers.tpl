@@ -16,6 +16,12 @@ app.kubernetes.io/instance: {{ include "geolru.fullname" . | quote }}
 {{- mulf (regexFind "[0-9.]+" $size) (ternary 1024 1 (contains "g" $size)) | ceil | int }}
 {{- end }}
 
+{{/* Takes a setting's value and the factors of its units, and returns the amount. The server checks the value. */}}
+{{- define "geolru.amount" -}}
+{{- $text := first . | toJson | nospace | lower }}
+{{- mulf (regexFind "[0-9.]+" $text) (get (last .) (regexFind "ms|[a-z]" $text)) | ceil | int }}
+{{- end }}
+
 {{/* Converts a quantity of Kubernetes to MiB. */}}
 {{- define "geolru.quantity" -}}
 {{- $units := dict "m" 1e-3 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 }}

@@ -7,6 +7,10 @@
 {{- range .Values.extraVolumes }}
 {{- if has .name (list "data" "secret") }}{{ fail (printf "extraVolumes: the chart has its own volume %s; choose another name" .name) }}{{ end }}
 {{- end }}
+{{- range $label, $_ := include "geolru.labels" . | fromYaml }}
+{{- if hasKey ($.Values.podLabels | default dict) $label }}{{ fail (printf "podLabels: the chart selects its pods by %s; choose another label" $label) }}{{ end }}
+{{- end }}
+{{- $settings := .Values.settings | default dict }}
 {{- $capacity := include "geolru.mib" .Values.capacity | int }}
 {{- $reserve := include "geolru.mib" .Values.reserve | int }}
 {{- /* Kubernetes refuses every change of volumeClaimTemplates, so the installed size stays. */}}
@@ -22,7 +26,8 @@
 {{- fail (printf "an upgrade alone cannot change volumeSize; set it to %s to keep the present size. %s" $present $growing) }}
 {{- end }}
 {{- /* The manual's sum for a member, its followers and its Redis clients. */}}
-{{- $memory := add $capacity (div $capacity 5) $reserve 64 (div $capacity 3) 512 384 64 }}
+{{- $buffers := include "geolru.amount" (list $settings.max_total_buffer_bytes (dict "" 0x1p-20 "b" 0x1p-20 "k" 0x1p-10 "m" 1 "g" 1024)) }}
+{{- $memory := add $capacity (div $capacity 5) $reserve 64 (div $capacity 3) 512 (div (mul 3 (max 256 $buffers)) 2) 64 }}
 {{- $seeds := printf "%s-members.%s.svc" $fullname .Release.Namespace }}
 {{- with .Values.seeds }}{{ $seeds = print $seeds "," (include "geolru.value" (list "seeds" .)) }}{{ end }}
 {{- $own := dict "region" (required "set region, such as eu-west" .Values.region) "seeds" $seeds
@@ -51,8 +56,9 @@ spec:
       {{- $scraping := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9121" }}
       annotations: {{- mergeOverwrite $scraping (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
-      # A member drains for up to 10 s, and then writes its snapshot.
-      terminationGracePeriodSeconds: {{ add 30 (div $capacity 64) }}
+      # A member drains for up to drain_timeout, and then writes its snapshot.
+      {{- $drain := include "geolru.amount" (list $settings.drain_timeout (dict "ms" 1e-3 "s" 1 "m" 60 "h" 3600)) }}
+      terminationGracePeriodSeconds: {{ add 20 (max 10 $drain) (div $capacity 64) }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
@@ -87,11 +93,11 @@ spec:
             # Since 1.35, Kubernetes copies this label from the node to the pod.
             - name: GEOLRU_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
-            {{- range $name, $value := .Values.settings }}
+            {{- range $name, $value := $settings }}
             {{- if hasKey $own $name }}{{ fail (printf "the chart sets settings.%s itself; see values.yaml" $name) }}{{ end }}
             {{- end }}
             {{- /* Kubernetes would expand a single dollar sign. */}}
-            {{- range $name, $value := merge (dict) $own (.Values.settings | default dict) }}
+            {{- range $name, $value := merge (dict) $own $settings }}
             - {name: GEOLRU_{{ upper $name | replace "-" "_" }}, value: {{ include "geolru.value" (list $name $value) | replace "$" "$$" | quote }}}
             {{- end }}
           ports:
