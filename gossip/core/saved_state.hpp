@@ -35,7 +35,7 @@ struct SavedState {
   bool continues_downtime = false;
   /// The snapshot has the value of every write that the node has had. Implies `was_confirmed`.
   bool holds_all = false;
-  /// The node was cut off from a running peer, and has forgotten writes that it lacks. Implies `was_confirmed`.
+  /// The node was cut off from a running peer, and has forgotten writes that it lacks.
   bool has_outrun_peer = false;
 
   friend bool operator==(const SavedState&, const SavedState&) = default;
