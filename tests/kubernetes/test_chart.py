@@ -48,7 +48,6 @@ def remove(plane, release):
     ('password: p\nsecret: "a-secret-of-enough-bytes\\nshort"', "secret", "16 bytes"),
     ('secret: "#a-secret-of-enough-bytes"', "secret", "comment"), (r'password: "\n"', "password", "blank"),
     ("extraVolumes: [name: data]", "extraVolumes", "another name"),
-    ("podLabels: {app.kubernetes.io/name: shop}", "podLabels", "another label"),
     ("image: {tag: new}", "image", "string"), ("podLabels: {tier: 1.10}", "podLabels", "string")])
 def test_a_harmful_value_is_refused_with_a_remedy(values, name, remedy):
     error = render(values)

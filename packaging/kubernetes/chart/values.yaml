@@ -22,7 +22,7 @@ cpu: "1"  # A request without a limit, because a throttled member delays its nei
 storageClass: ""
 nodeSelector: {}
 tolerations: []
-podLabels: {}
+podLabels: {}  # The chart's own app.kubernetes.io/name and /instance win, because it selects its pods by them.
 podAnnotations: {}
 extraVolumes: []  # For example, a Secret with the files of settings.client_tls_certificate and client_tls_key.
 extraVolumeMounts: []

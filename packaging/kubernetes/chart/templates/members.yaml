@@ -7,9 +7,6 @@
 {{- range .Values.extraVolumes }}
 {{- if has .name (list "data" "secret") }}{{ fail (printf "extraVolumes: the chart has its own volume %s; choose another name" .name) }}{{ end }}
 {{- end }}
-{{- range $label, $_ := include "geolru.labels" . | fromYaml }}
-{{- if hasKey ($.Values.podLabels | default dict) $label }}{{ fail (printf "podLabels: the chart selects its pods by %s; choose another label" $label) }}{{ end }}
-{{- end }}
 {{- $settings := .Values.settings | default dict }}
 {{- $capacity := include "geolru.mib" .Values.capacity | int }}
 {{- $reserve := include "geolru.mib" .Values.reserve | int }}
