@@ -95,7 +95,7 @@ struct MemberEngine::Dispatch {
   }
   void operator()(const CatchUpNotice& notice) const {
     if (!link.is_near()) return r.sender.on_postponed(now, link, notice);
-    r.catch_up_client.region_source().on_notice(now, link, notice);
+    r.catch_up_client.turns().on_notice(now, link, notice);
   }
   void operator()(const ReceivedHandover& message) const {
     if (!link.speaks_handover()) return;

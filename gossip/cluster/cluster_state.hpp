@@ -4,11 +4,11 @@
 
 #include "gossip/cluster/cluster_view.hpp"
 #include "gossip/cluster/impairments.hpp"
-#include "gossip/cluster/inflow.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
 #include "gossip/cluster/ownership.hpp"
 #include "gossip/cluster/roster.hpp"
 #include "gossip/cluster/topology.hpp"
+#include "gossip/liveness/inflow.hpp"
 #include "gossip/liveness/lifecycle.hpp"
 
 namespace geolru::gossip {

@@ -22,7 +22,7 @@ void Topology::on_tick(Now now) {
   schedule_review();
   SteadyMs next = SteadyMs::max();
   for (const auto& [origin, link] : links_.established()) {
-    const SteadyMs overdue = link->receipt_overdue_at();
+    const SteadyMs overdue = Silence::receipt_overdue_at(*link);
     if (overdue > now.steady) next = std::min(next, overdue);
   }
   if (next < now.steady + timing::round_interval) timers_.set(Timer::hedge, next);
@@ -54,7 +54,7 @@ Standing Topology::standing(Now now, Origin member) const {
   if (link == nullptr)
     return view_.peers.state_of(now, member) == PeerState::unreachable ? Standing::gone : Standing::absent;
   if (link->progress.is_quarantined() || link->receipts.is_declining(now.steady)) return Standing::gone;
-  if (now.steady >= link->receipt_overdue_at()) return Standing::linked;
+  if (now.steady >= Silence::receipt_overdue_at(*link)) return Standing::linked;
   // A peer does not acknowledge while it is sent a scan of the store, so it is healthy if it keeps reading.
   const bool is_scanning = link->streams.out() == Link::Out::scanning &&
                            now.steady - link->activity.taken_at() < timing::acknowledged_within;

@@ -13,8 +13,7 @@ namespace timing {
 inline constexpr Ms round_interval{200};           ///< Interval between heartbeats during writes.
 inline constexpr Ms near_heartbeat_idle{600};      ///< Heartbeat interval of an idle link within a region.
 inline constexpr Ms remote_heartbeat_idle{1'000};  ///< Heartbeat interval of an idle link between regions.
-inline constexpr Ms link_timeout{10'000};    ///< A link closes after this long without an incoming byte.
-inline constexpr Ms unread_max{30'000};      ///< A link closes if the peer reads nothing for this long.
+inline constexpr Ms unread_max{30'000};            ///< A link closes if the peer reads nothing for this long.
 inline constexpr Ms frame_max{60'000};       ///< A link closes after this long without a complete frame.
 inline constexpr Ms unneeded_max{5'000};     ///< A link closes if neither side needs it for this long.
 inline constexpr Ms round_trip_max{60'000};  ///< Measured round trips are capped at this value.
@@ -40,12 +39,10 @@ inline constexpr Ms behind_while_catching_up{60'000};
 inline constexpr Ms catch_up_stall{1'000};  ///< If a catch-up stalls this long, another peer is asked.
 /// If a peer's watermark is this far behind this node's, anti-entropy sends the peer the writes it lacks.
 inline constexpr Ms lag_worth_pushing{3'000};
-/// A healthy stream, even an idle one, neither lags nor falls silent for this long.
-inline constexpr Ms stream_gap{2'000};
+inline constexpr Ms stream_lag_max{2'000};  ///< A stream that lags by more than this has a backlog.
 inline constexpr Ms relink_wait{10'000};  ///< After a cut, all writers are expected to link within this time.
-/// A writer whose stream is absent is asked for at this interval, until no peer has had news for `detour_kept`.
-inline constexpr Ms detour_interval{400}, detour_kept{20'000};
-inline constexpr Ms report_wait{1'000};  ///< Timeout for a digest that was requested from a peer.
+inline constexpr Ms detour_interval{400};  ///< Interval for asking for a writer whose stream is absent.
+inline constexpr Ms report_wait{1'000};    ///< Timeout for a digest that was requested from a peer.
 /// If a peer stops its stream twice within this time, this node backs off before requesting it again.
 inline constexpr Ms stops_apart{50};
 /// Pause before streaming resumes after the peer has refused a write as too far ahead of its clock.

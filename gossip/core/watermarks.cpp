@@ -55,11 +55,11 @@ std::optional<std::size_t> Watermarks::index_of(Origin origin) const {
   return static_cast<std::size_t>(it - stamps_.begin());
 }
 
-Ms Watermarks::stalled_for(Origin origin, SteadyMs now) const {
+Ms Watermarks::stalled_for(Origin origin, SteadyMs now, Ms most_if_streamed) const {
   const auto index = index_of(origin);
   if (!index) return Ms::max();
   const Row& row = rows_[*index];
-  return now < row.streamed_until ? std::min(now - row.moved_at, timing::stream_gap) : now - row.moved_at;
+  return now < row.streamed_until ? std::min(now - row.moved_at, most_if_streamed) : now - row.moved_at;
 }
 
 void Watermarks::note_streamed(Origin origin, SteadyMs now) {

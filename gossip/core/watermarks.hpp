@@ -68,9 +68,6 @@ class Watermarks {
 
   /// Called every round while the origin's stream arrives from another region, however late.
   void note_streamed(Origin origin, SteadyMs now);
-  /// Returns the time since the origin's watermark last advanced, or Ms::max() for an unknown origin. A watermark
-  /// that only waits behind a backlog never makes its origin suspect.
-  [[nodiscard]] Ms stalled_for(Origin origin, SteadyMs now) const;
 
   [[nodiscard]] std::string_view check() const {
     const bool is_sorted = std::ranges::is_sorted(stamps_, {}, &Stamps::value_type::first);
@@ -89,6 +86,7 @@ class Watermarks {
   void forget_before(WallMs horizon);
 
  private:
+  friend class Silence;
   struct Row {
     SteadyMs moved_at{};
     std::uint64_t revision = 0;
@@ -96,6 +94,7 @@ class Watermarks {
     SteadyMs streamed_until{};
   };
   [[nodiscard]] std::optional<std::size_t> index_of(Origin origin) const;
+  [[nodiscard]] Ms stalled_for(Origin origin, SteadyMs now, Ms most_if_streamed) const;
   template <typename Stays>
   void keep_rows(Stays stays);
 

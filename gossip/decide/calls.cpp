@@ -70,7 +70,8 @@ void Calls::ask(Now now, Table::iterator entry) {
   }
   Link* const link = election_.decider_of(call.hash);
   // A silent neighbour gets no more requests, so that their outcome is known.
-  const bool is_silent = link != nullptr && overdue_[*link] > link->activity.heard_at();
+  const bool is_silent =
+      link != nullptr && overdue_[*link] && !link->activity.was_heard_since(*overdue_[*link]);
   if (link == nullptr || is_silent || !has_room_for_calls(*link)) return pause(now, call);
   send(now, entry, *link);
 }

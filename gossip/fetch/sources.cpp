@@ -160,12 +160,10 @@ bool Sources::has_stalled_neighbour(Now now) const {
 
 bool Sources::expects_distant_link(Now now) const {
   // Once this node has given up on a silent distant peer, the link to a replacement gets as long again to open.
-  const auto is_recent = [&](SteadyMs heard_at) { return now.steady < suspect_at(suspect_at(heard_at)); };
   const auto has_fallen_silent = [&](const Link& link) {
-    return !link.is_near() && !is_heard(now, &link) && is_recent(link.activity.heard_at());
+    return !link.is_near() && !is_heard(now, &link) && now.steady < suspect_at(Silence::suspect_at(link));
   };
-  const bool has_lost_link = (closed_link_heard_at_ && is_recent(*closed_link_heard_at_)) ||
-                             links_.any_established(has_fallen_silent);
+  const bool has_lost_link = now.steady < replaced_by_ || links_.any_established(has_fallen_silent);
   return has_lost_link && std::ranges::any_of(cluster_.membership.all(), [&](const auto& entry) {
            const auto& [origin, member] = entry;
            return member.region != options_.region && !member.left && cluster_.peers.is_alive(now, origin);
@@ -174,7 +172,7 @@ bool Sources::expects_distant_link(Now now) const {
 
 void Sources::forget(const Link& gone) {
   if (gone.is_established() && !gone.is_near())
-    closed_link_heard_at_ = std::max(closed_link_heard_at_, std::optional{gone.activity.heard_at()});
+    replaced_by_ = std::max(replaced_by_, suspect_at(Silence::suspect_at(gone)));
 }
 
 Link* Sources::usable(Now now, LinkId source, crdt::Version version) {

@@ -73,10 +73,9 @@ class Sources : Component {
   const ClusterState& cluster_;
   Sender& sender_;
   std::map<LinkId, Fetch> unsent_;
-  // The last time that data arrived on any link to another region that has since closed.
-  std::optional<SteadyMs> closed_link_heard_at_;
-  bool asks_for_own_write_ = false;      // A request in `unsent_` names a version that this node wrote.
-  double holder_hit_rate_ = 1;           // Moving average of how often a key's first source had the value.
+  SteadyMs replaced_by_{};           // When the last closed link to another region should have a replacement.
+  bool asks_for_own_write_ = false;  // A request in `unsent_` names a version that this node wrote.
+  double holder_hit_rate_ = 1;       // Moving average of how often a key's first source had the value.
   PerLink<bool> has_timed_out_{links_};  // The peer has answered nothing in time since a timeout.
   std::string large_region_;             // Empty if there is none.
   std::uint64_t members_hash_ = 0;       // The membership from which `large_region_` was computed.

@@ -32,10 +32,6 @@ struct Link {
     return !is_near() && peer().version >= protocol_version_of_replays;
   }
   [[nodiscard]] bool takes_chunks_first() const { return peer().version >= protocol_version_of_replays; }
-  /// Returns true if the peer is heard, and streams its writes to this node or is about to.
-  [[nodiscard]] bool is_streaming_in(SteadyMs now) const {
-    return roles.peer_role() != Role::none && now - activity.heard_at() < timing::stream_gap;
-  }
   /// Returns the stamp up to which the peer and its followers have applied the writes of this node.
   [[nodiscard]] Hlc confirmed(Origin self) const {
     return peer().serves ? progress.noticed() : progress.watermarks().find(self);
@@ -60,16 +56,6 @@ struct Link {
   }
   /// Returns true if this node relays for a peer in its own region. That peer must not get its writes back.
   [[nodiscard]] bool relays_neighbour() const { return is_near() && relays(); }
-  /// Returns when the peer counts as a stuck relay, unless it first confirms the bytes that it was sent. A
-  /// link that still moves bytes in either direction is only slow, so each byte postpones that time.
-  [[nodiscard]] SteadyMs receipt_overdue_at() const {
-    // The rest of a frame may wait for a lost packet, but a relay can also freeze in the middle of one.
-    const Ms grace = activity.heard_at() != activity.framed_at() ? timing::catch_up_stall : Ms{0};
-    // A socket with room takes bytes even during a cut, so taken bytes count only if more are waiting.
-    const bool has_queue = window.unsent() >= limits::records_frame_bytes_target / 4;
-    const SteadyMs taken_at = has_queue ? activity.taken_at() : SteadyMs{};
-    return receipts.overdue_at(std::max(activity.heard_at() + grace, taken_at), clock.round_trip());
-  }
 
   const LinkId id;
   /// Index of this link's state in every PerLink table. Reused after the link closes.

@@ -43,14 +43,17 @@ class LinkActivity {
   /// Returns true if the peer has both taken a chunk and been heard after `time`.
   [[nodiscard]] bool has_copied_since(SteadyMs time) const { return std::min(copied_at_, heard_at_) > time; }
   [[nodiscard]] bool is_serving_chunks(SteadyMs now) const { return now < serves_chunks_until_; }
-  [[nodiscard]] SteadyMs heard_at() const { return heard_at_; }
-  [[nodiscard]] SteadyMs framed_at() const { return framed_at_; }
+  [[nodiscard]] bool was_heard_since(SteadyMs time) const { return heard_at_ >= time; }
+  [[nodiscard]] bool is_within_frame() const { return heard_at_ > framed_at_; }
+  [[nodiscard]] bool has_slow_frame() const { return heard_at_ - framed_at_ >= timing::catch_up_stall; }
+  [[nodiscard]] bool has_endless_frame(SteadyMs now) const { return now - framed_at_ >= timing::frame_max; }
   [[nodiscard]] SteadyMs taken_at() const { return taken_at_; }
   [[nodiscard]] SteadyMs needed_at() const { return needed_at_; }
   [[nodiscard]] std::uint64_t bytes_in() const { return bytes_in_; }
   [[nodiscard]] std::uint64_t bytes_out() const { return bytes_out_; }
 
  private:
+  friend class Silence;
   SteadyMs heard_at_, framed_at_, taken_at_;
   SteadyMs needed_at_{}, serves_chunks_until_{}, copied_at_ = SteadyMs::min();
   std::optional<SteadyMs> value_requested_at_;  // Time of the first request since the peer's last bytes.

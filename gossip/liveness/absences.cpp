@@ -96,10 +96,10 @@ void Absences::note_silence(WallMs time, bool has_stalled) {
   }
   for (auto& [name, region] : regions_) {
     const bool has_left = !newest.contains(name) && (!region.since || left_at[name] >= region.heard);
-    const bool is_current = !is_suspect_after(time - newest[name]);
+    const bool is_current = !Silence{time - newest[name]}.is_suspect();
     region.heard = has_left || is_current ? newest[name] : std::max(region.heard, newest[name]);
     region.is_witnessed = is_current || (region.is_witnessed && !has_left && (region.since || !has_stalled));
-    const bool is_absent = region.heard != WallMs{} && is_suspect_after(time - region.heard);
+    const bool is_absent = region.heard != WallMs{} && Silence{time - region.heard}.is_suspect();
     region.is_inherited = region.is_inherited && is_absent;
     if (is_absent) region.missed_at = time;
     region.since = is_absent ? std::optional{region.since.value_or(region.heard)} : std::nullopt;

@@ -34,7 +34,7 @@ void Arrears::on_round(Now now) {
     if (!is_good_neighbour(now, *link)) continue;
     const WallMs has_until = std::max(watermarks_.of(sender).ms(), link->peer().began);
     const Ms lag = store_.clock().now(now.wall) - has_until;
-    if (lag <= timing::stream_gap + store_.options().max_drift) continue;
+    if (lag <= timing::stream_lag_max + store_.options().max_drift) continue;
     const Reports& reports = late[sender] = late_[sender];
     if (now.steady < reports.slow_until && reports.prompt_up_to <= has_until + prompt_lag) continue;
     lagged_at_ = now.steady;

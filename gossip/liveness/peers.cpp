@@ -8,10 +8,10 @@ namespace geolru::gossip {
 PeerState Peers::state_of(Now now, Origin peer) const {
   const Link* const link = links_.with(peer);
   if (peer == store_.self() || is_heard(now, link)) return PeerState::linked;
-  Ms silence = watermarks_.stalled_for(peer, now.steady);
-  if (link != nullptr) silence = std::min(silence, now.steady - link->activity.heard_at());
-  if (is_lost_after(silence)) return PeerState::unreachable;
-  return is_suspect_after(silence) ? PeerState::suspect : PeerState::heard_of;
+  Silence silence{now, watermarks_, peer};
+  if (link != nullptr) silence = std::min(silence, Silence{now, *link});
+  if (silence.is_lost()) return PeerState::unreachable;
+  return silence.is_suspect() ? PeerState::suspect : PeerState::heard_of;
 }
 
 bool Peers::looks_gone(Now now, const Member& member) const {
@@ -45,7 +45,7 @@ bool Peers::are_neighbours_in_step(Now now) const {
     if (member->region != options_.region) return false;
     const Link* const link = links_.with(member->origin);
     return link == nullptr || link->streams.in() != Link::In::live ||
-           watermarks_.stalled_for(member->origin, now.steady) >= timing::near_heartbeat_idle * 3 / 2;
+           Silence{now, watermarks_, member->origin}.misses_heartbeat(timing::near_heartbeat_idle);
   });
 }
 

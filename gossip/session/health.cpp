@@ -95,7 +95,7 @@ void HealthMonitor::add_clock_problems(std::vector<Problem>& problems) const {
 void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems) const {
   for (const auto& [name, region] : cluster_.absences.regions()) {
     const Ms age = store_.clock().now(now.wall) - region.heard;
-    if (!region.since || name == options_.region || !is_lost_after(age)) continue;
+    if (!region.since || name == options_.region || !Silence{age}.is_lost()) continue;
     add_problem(problems, "region_behind", "the writes of region ", Quoted{name}, " from the last ", age,
                 " are missing here, so values may be stale; check the network to that region and its nodes");
   }
@@ -103,7 +103,7 @@ void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems)
   if (!cluster_.lifecycle.is_ready(now)) return;
   std::vector<const Member*> unreachable = cluster_.peers.running_members();
   std::erase_if(unreachable, [&](const Member* member) {
-    const bool is_new = !is_lost_after(now.wall - member->began);
+    const bool is_new = !Silence{now.wall - member->began}.is_lost();
     return is_new || cluster_.peers.state_of(now, member->origin) != PeerState::unreachable;
   });
   if (unreachable.empty()) return;

@@ -20,16 +20,16 @@ void Sessions::settle(Now now) {
 
 /// A catch-up from a joining neighbour proves nothing, because that neighbour may be empty too.
 bool Sessions::has_first_copy(Now now) const {
-  const CatchUpClient& client = replication_.catch_up_client;
-  if (!client.ever_caught_up()) return false;
-  if (client.has_copied_neighbour() || cluster_.lifecycle.is_overdue(now)) return true;
+  const FirstCopy& copy = replication_.catch_up_client.first_copy();
+  if (!copy.has_ended()) return false;
+  if (copy.has_come(FirstCopy::From::neighbour) || cluster_.lifecycle.is_overdue(now)) return true;
   const auto is_incomplete = [&](const Link& link) {
     // Either clock may be ahead, so the earlier of the two times counts.
     const WallMs start = std::min(cluster_.lifecycle.started_at(), link.peer().wall);
     return !link.progress.is_quarantined() && cluster_.watermarks.of(link.peer().origin).ms() < start;
   };
   if (links_.any_established(is_incomplete)) return false;
-  if (client.has_met_source()) return true;
+  if (copy.has_come(FirstCopy::From::peer)) return true;
   const auto is_abroad = [&](const Member* member) { return member->region != options_.region; };
   return !cluster_.lifecycle.has_unresolved_seed() && !cluster_.dialer.has_untried_seed() &&
          (links_.any_established([](const Link& link) { return !link.is_near(); }) ||

@@ -123,9 +123,9 @@ void Sessions::check_timeouts(Now now) {
     if (!link.is_established()) {
       if (now.steady - link.session.opened_at() >= options_.connect_timeout)
         disconnect(now, link, no_handshake);
-    } else if (now.steady - link.activity.heard_at() >= timing::link_timeout) {
+    } else if (Silence{now, link}.is_lost()) {
       disconnect(now, link, Goodbye::timed_out);
-    } else if (now.steady - link.activity.framed_at() >= timing::frame_max) {
+    } else if (link.activity.has_endless_frame(now.steady)) {
       reject(now, link, {&EngineStats::rejected_slow, "its message does not end"});
     } else if (now.steady - link.activity.taken_at() >= timing::unread_max) {
       disconnect(now, link, "it reads nothing");

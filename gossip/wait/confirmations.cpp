@@ -21,8 +21,8 @@ std::optional<bool> Confirmations::result_of(Now now, Hlc write, LinkId asker, b
   for (const auto& [origin, link] : links_.established()) {
     if (link->roles.is_joining()) election_.on_decided(write);
     // A joining neighbour that has lost contact with this node soon admits itself, and then serves old values.
-    has_skipped = has_skipped || (link->is_near() && link->roles.is_joining() &&
-                                  now.steady - link->activity.heard_at() > timing::stream_gap);
+    has_skipped =
+        has_skipped || (link->is_near() && link->roles.is_joining() && Silence{now, *link}.is_quiet());
     has_skipped = has_skipped || (link->id != asker && link->progress.skips_follower());
     if (!is_awaited(*link, write, asker)) continue;
     if (link->confirmed(store_.self()) >= missed_[*link]) {

@@ -138,7 +138,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      " || streams_[link].pending || ", " || "),
     ("streams: one that ended as it began is not asked for at once",
      "gossip/replication/repair/catch_up_client.cpp",
-     "now.steady < state.not_before || (!may_replay", "(!may_replay"),
+     "if (now.steady < state.not_before) continue;", ""),
     ("stream: one that stops again and again is asked for after a pause",
      "gossip/replication/repair/catch_up_client.cpp",
      "was_useless || now.steady < stopped_before + timing::stops_apart", "was_useless"),

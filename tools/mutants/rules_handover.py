@@ -46,6 +46,6 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "are_known && last - first == 1", "are_known"),
     ("identity: all count by their origins beside protocol 5", OWNERSHIP,
      "are_known && last - first == 1", "(are_known || true) && last - first == 1"),
-    ("catch-up: one member takes a large one for its region", "gossip/replication/repair/region_source.cpp",
-     "  taken_until_ = now.steady + timing::catch_up_stall;\n  if (sources_", "  if (sources_"),
+    ("catch-up: one member takes a large one for its region", "gossip/replication/repair/catch_up_turns.cpp",
+     "  taken_until_ = now.steady + timing::catch_up_stall;\n  if (takers_", "  if (takers_"),
 ]

@@ -13,7 +13,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("liveness: a member is behind after a stall", STALLS,
      "known < stall.until_wall", "false"),
     ("liveness: a silent member becomes unreachable", PEERS,
-     "if (is_lost_after(silence))", "if (false)"),
+     "if (silence.is_lost())", "if (false)"),
     ("liveness: a node that is streamed to awaits its copy", LIFECYCLE,
      "!is_served_ && ", ""),
     ("liveness: members that start during a cut inherit it", ABSENCES,

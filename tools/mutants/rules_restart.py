@@ -84,7 +84,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [(RESTORATION, "waited - unconfirmed_->delayed_for", "waited")],
      ["sim restart: an ordered start"]),
     ("resync: a restored node waits for the missed writes too",
-     [(CATCH_UP, "(is_empty && !is_restored_)", "is_empty")],
+     [(CATCH_UP, "first_copy_.has_nothing_to_lose(store_.hides_replicas())", "!ever_caught_up()")],
      ["sim restart: nodes that return one after another"]),
     ("resync: a neighbour that has not been reached yet is waited for",
      [(CATCH_UP, "expects_neighbour(now, forgetful)", "(expects_neighbour(now, forgetful) && false)")],

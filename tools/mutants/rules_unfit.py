@@ -10,7 +10,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("unfit: joining never resumes", LIFECYCLE,
      "return may_join_ && ", "return "),
     ("unfit: empty members do not vouch for each other", "gossip/session/roles.cpp",
-     "if (client.has_copied_neighbour() ||", "if (true ||"),
+     "if (copy.has_come(FirstCopy::From::neighbour) ||", "if (true ||"),
     ("unfit: a refused member stays cold", IMPAIRMENTS,
      "if (seeds.empty()) return seeds;", "if (true) return {};"),
     ("unfit: a copy from a warm neighbour outweighs refusals", IMPAIRMENTS,

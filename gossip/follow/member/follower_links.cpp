@@ -270,7 +270,7 @@ void FollowerLinks::on_tick(Now now) {
 }
 
 void FollowerLinks::review(Now now, Follower& follower, bool wants_reads) {
-  if (now.steady - follower.heard_at >= timing::link_timeout) return close(now, follower, Goodbye::timed_out);
+  if (Silence{now.steady - follower.heard_at}.is_lost()) return close(now, follower, Goodbye::timed_out);
   if (follower.phase != Phase::broken && now.steady - follower.framed_at >= timing::frame_max) {
     ++stats_.rejected_frames;
     ++stats_.rejected_slow;

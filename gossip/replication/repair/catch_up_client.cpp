@@ -6,10 +6,7 @@
 namespace geolru::gossip {
 
 void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
-  region_source_.on_neighbour_sends(now, link);
   requests_[link].is_of_joiner = link.roles.is_joining();
-  requests_[link].is_cancelled = false;
-  requests_[link].advanced_at = now.steady;
   if (digest.replays && !digest.resumes) {
     const Origin writer = link.peer().origin;
     requests_[link].current = CatchUp{.replay = true,
@@ -32,67 +29,28 @@ void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
   requests_[link].current->stream = digest.begins;
   link.streams.on_announced(digest.begins);
   learn_stamps(requests_[link].current->gc_horizons, link.progress.gc_horizons());
-  if (link.streams.in() == Link::In::requested) return;
-  requests_[link].began_at = now.steady;
-  requests_[link].is_for_region = !link.is_near() && !digest.replays && lacks_much(link);
-}
-
-void CatchUpClient::on_records(Now now, const Link& link) {
-  requests_[link].advanced_at = now.steady;
-  if (is_receiving(link)) region_source_.on_neighbour_sends(now, link);
-  if (link.streams.in() != Link::In::requested || requests_[link].is_cancelled || requests_[link].is_replay)
-    return;
-  claim_source(now, link, stall_max(now, link));
+  turns_.on_begin(now, link, !link.is_near() && !digest.replays && lacks_much(link));
 }
 
 void CatchUpClient::on_scanned(Now now, const Link& link, unsigned percent) {
-  if (has_been_copied() || has_other_source(now, link)) return;
+  if (has_been_copied() || turns_.has_other_source(now, link)) return;
   // Another source begins again, and the estimate with it.
   const bool has_restarted = percent < std::exchange(stats_.copy_percent, std::min(percent, 99U));
   if (!copying_ || has_restarted)
-    copying_.emplace(Words{"copying the data of the cluster"}, requests_[link].began_at);
+    copying_.emplace(Words{"copying the data of the cluster"}, turns_.of(link).began_at);
   if (auto line = copying_->report(now.steady, percent / 100.0)) outbox_.add(*std::move(line));
 }
 
 void CatchUpClient::on_round(Now now) {
   is_due_ = true;
-  region_source_.on_tick(now);
+  turns_.on_tick(now);
   for (const auto& [origin, link] : links_.established()) {
-    if (!link->is_near() && now.steady - link->activity.heard_at() < timing::stream_gap)
-      coordinate(now, *link);
-  }
-}
-
-/// Lets one large catch-up from another region go on for the whole region, and cancels or postpones the others.
-void CatchUpClient::coordinate(Now now, Link& link) {
-  CatchUpRequest& state = requests_[link];
-  const bool may_tell = link.speaks_replays() && outbox_.can_send(link, Priority::control);
-  if (may_tell && copies_from_neighbour(now, timing::takeover_wait - timing::declined_for))
-    outbox_.send(link, CatchUpNotice{.declines = true});
-  const Link* const source = has_other_source(now, link) ? links_.with(source_.peer) : nullptr;
-  const bool awaits_region = region_source_.is_taken(now) || (source != nullptr && !source->is_near());
-  if (may_tell && (state.deferred_at || state.is_cancelled) && link.relays() && awaits_region)
-    region_source_.postpone(link);
-  if (!is_receiving(link) || state.current->replay || state.current->resync || state.is_cancelled) return;
-  const Ms age = now.steady - state.began_at;
-  state.is_for_region =
-      state.is_for_region || age >= timing::catch_up_stall + 2 * link.clock.least_round_trip();
-  const bool is_settled = age >= timing::lag_worth_pushing;
-  state.is_cancelled = may_tell && state.is_for_region &&
-                       (region_source_.must_give_way(now, is_settled) ||
-                        (source != nullptr && requests_[*source].is_for_region));
-  if (may_tell && (state.is_cancelled || age >= timing::round_interval)) {
-    // The sender's scan skips the writes that these watermarks cover.
-    Digest digest = digests_.without_rows(link, Request::nothing);
-    digest.cancels = state.is_cancelled;
-    digests_.complete(now, link, digest);
-  }
-  if (state.is_cancelled) {
-    state.is_for_region = false;
-    claim_source(now, link, Ms{0});
-  } else if (state.is_for_region && now.steady - state.advanced_at < timing::defer_max) {
-    claim_source(now, link, timing::catch_up_stall);
-    region_source_.on_progress(now, link, is_settled);
+    if (link->is_near() || Silence{now, *link}.is_quiet()) continue;
+    const bool may_tell = link->speaks_replays() && outbox_.can_send(*link, Priority::control);
+    if (may_tell && copies_from_neighbour(now, timing::takeover_wait - timing::declined_for))
+      outbox_.send(*link, CatchUpNotice{.declines = true});
+    const std::optional<CatchUp>& current = requests_[*link].current;
+    turns_.coordinate(now, *link, may_tell, is_receiving(*link) && !current->replay && !current->resync);
   }
 }
 
@@ -109,8 +67,8 @@ void CatchUpClient::keep_catch_up(Now now, Link& link) {
       !state.resumed_from || state.current->resume_token != state.resumed_from->resume_token;
   if (has_moved) {
     state.current->lost_at = now.steady;
-    state.current->was_reset = now.steady - state.advanced_at < timing::stream_gap;
-    if (!state.current->replay) claim_source(now, link, timing::cut_off_wait);
+    state.current->was_reset = !Silence{now.steady - turns_.of(link).advanced_at}.is_quiet();
+    if (!state.current->replay) turns_.claim(now, link, timing::cut_off_wait);
   }
   cut_off_.insert_or_assign(link.peer().origin, *std::exchange(state.current, std::nullopt));
   if (cut_off_.size() <= limits::catch_ups_kept_max) return;
@@ -136,12 +94,9 @@ void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
   } else if (!is_requested_again) {
     link.streams.on_inbound_ended();
   }
-  claim_source(now, link, Ms{0});
-  if (std::exchange(requests_[link].is_for_region, false)) region_source_.on_complete();
-  requests_[link].is_cancelled = false;
-  has_met_source_ = has_met_source_ || !requests_[link].is_of_joiner;
-  has_copied_neighbour_ = has_copied_neighbour_ || (link.is_near() && !requests_[link].is_of_joiner);
-  ever_caught_up_ = true;
+  turns_.on_ended(now, link, /*is_complete=*/true);
+  using enum FirstCopy::From;
+  first_copy_.on_caught_up(requests_[link].is_of_joiner ? joiner : link.is_near() ? neighbour : peer);
   is_due_ = true;
 }
 
@@ -149,15 +104,15 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
   if (digest.requests < requests_[link].count)
     return;  // The peer stopped before it saw this node's last request.
   link.streams.on_inbound_ended();
-  claim_source(now, link, Ms{0});
-  requests_[link].is_for_region = requests_[link].is_cancelled = false;
+  turns_.on_ended(now, link, /*is_complete=*/false);
   // Back off if the stream delivered nothing, was a resync, or stopped soon after the previous stream did.
   // The cause probably persists: for example, two clocks disagree, or a relaying peer is so short of memory
   // that it forgets writes before it has forwarded them.
   const bool was_useless =
       link.streams.in_stream() < link.streams.announced_stream() || resync_.runs_with(link);
   const SteadyMs stopped_before = std::exchange(requests_[link].stopped_at, now.steady);
-  if (was_useless || now.steady < stopped_before + timing::stops_apart) back_off(now, link);
+  if (was_useless || now.steady < stopped_before + timing::stops_apart)
+    requests_[link].not_before = now.steady + timing::request_retry.after(requests_[link].resyncs);
   if (resync_.runs_with(link)) resync_.suspend(now);
   link.streams.on_announced(0);
 }
@@ -169,7 +124,7 @@ void CatchUpClient::forget(Now now, Link& link) {
     return &other != &link && other.peer().origin == link.peer().origin &&
            other.streams.in() == Link::In::requested;
   });
-  if (!goes_on) claim_source(now, link, Ms{0});
+  if (!goes_on) turns_.claim(now, link, Ms{0});
   keep_catch_up(now, link);
 }
 
@@ -190,22 +145,21 @@ void CatchUpClient::on_role_changed(Now now, Link& link) {
 }
 
 bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
-  if (requests_[link].deferred_at && now.steady - *requests_[link].deferred_at < timing::defer_max)
-    return true;
+  if (turns_.of(link).was_just_deferred(now)) return true;
   // The peers of a new node offer their streams within a round, and a push would be a second first copy.
-  if (!ever_caught_up_ && now.steady - link.session.opened_at() < timing::catch_up_stall) return true;
+  if (!ever_caught_up() && now.steady - link.session.opened_at() < timing::catch_up_stall) return true;
   const auto is_for_region = [&](const Link& other) {
-    return requests_[other].is_for_region && is_receiving(other);
+    return turns_.of(other).is_for_region() && is_receiving(other);
   };
-  if (!link.is_near() && (region_source_.is_taken(now) || links_.any_established(is_for_region))) return true;
+  if (!link.is_near() && (turns_.awaits_neighbour(now) || links_.any_established(is_for_region))) return true;
   // A neighbour takes the first copy for the region, and relays it.
   if (!link.is_near() && !cluster_.lifecycle.is_copied() &&
       links_.any_established([](const Link& other) { return other.is_near(); }))
     return true;
   // A push from another region is not relayed. After a partition, a relayed catch-up is about to begin.
   const bool is_new = now.steady - link.session.opened_at() < timing::lag_worth_pushing;
-  const bool expects_catch_up = is_new || has_other_source(now, link);
-  if (!link.is_near() && ever_caught_up_ && expects_catch_up && lacks_much(link)) return true;
+  const bool expects_catch_up = is_new || turns_.has_other_source(now, link);
+  if (!link.is_near() && ever_caught_up() && expects_catch_up && lacks_much(link)) return true;
   const auto kept = cut_off_.find(link.peer().origin);
   return kept != cut_off_.end() && now.steady - kept->second.lost_at < timing::resync_kept;
 }
@@ -228,8 +182,9 @@ void CatchUpClient::request_if_due(Now now) {
       state.resyncs = 0;
       if (link.roles.peer_role() == Role::none || !is_unrequested) continue;
       if (resync_.awaits(link)) resync_.abandon();  // Other peers have delivered the missed writes.
-      if (now.steady < state.not_before || (!may_replay(now, link) && is_deferred(now, link))) continue;
-      state.deferred_at.reset();
+      if (now.steady < state.not_before) continue;
+      if (!may_replay(now, link) && turns_.defers(now, link, [&] { return lacks_much(link); })) continue;
+      turns_.end_deferral(link);
       request(now, link, Request::catch_up, may_replay(now, link));
     } else if (resync_.awaits(link) && is_unrequested && !link.progress.is_quarantined() &&
                now.steady >= state.not_before) {
@@ -240,7 +195,8 @@ void CatchUpClient::request_if_due(Now now) {
       least_behind = behind;
     }
   }
-  if (least != nullptr && !resync_.is_running() && (ever_caught_up_ || !has_other_source(now, *least)))
+  if (least != nullptr && !resync_.is_running() &&
+      (ever_caught_up() || !turns_.has_other_source(now, *least)))
     begin_resync(now, *least, least_behind);
 }
 
@@ -254,7 +210,7 @@ void CatchUpClient::begin_resync(Now now, Link& link, Hlc behind) {
 void CatchUpClient::drop_some_unconfirmed(Now now) {
   const std::optional<Resync::Ended> ended = resync_.drop_some(now);
   if (!ended) return;
-  ever_caught_up_ = has_met_source_ = true;
+  first_copy_.on_caught_up(FirstCopy::From::peer);
   Link* link = links_.find(ended->with);
   if (link != nullptr) {
     // If this node is still behind the same peer, the next resync would probably fail in the same way.
@@ -302,15 +258,15 @@ bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   const Ms waited = now.steady - *state.behind_since;
   // An unconfirmed peer would confirm none of its restored values, so give it time to be confirmed first.
   if (restoration_.is_unconfirmed(link) && waited < timing::behind_before_resync) return false;
-  const bool is_empty = !ever_caught_up_ || (store_.hides_replicas() && !has_met_source_);
-  const bool has_waited = (is_empty && !is_restored_) || waited >= patience_with(now, link);
+  const bool has_waited =
+      first_copy_.has_nothing_to_lose(store_.hides_replicas()) || waited >= patience_with(now, link);
   return has_waited && link.streams.in() != Link::In::live && !link.progress.is_quarantined() &&
          now.steady >= std::max(state.not_before, state.no_resync_before);
 }
 
 /// A replay suffices once this node has had the writes of the peer's region. It carries no testimony.
 bool CatchUpClient::may_replay(Now now, const Link& link) const {
-  if (!link.speaks_replays() || !ever_caught_up_ || store_.hides_replicas() ||
+  if (!link.speaks_replays() || !ever_caught_up() || store_.hides_replicas() ||
       restoration_.summary(link).is_unconfirmed)
     return false;
   // Only a whole catch-up resumes a push. A detour would otherwise begin again after each reset of its link.
@@ -332,7 +288,7 @@ bool CatchUpClient::is_large(const Link& link) const {
 
 /// Returns true if this peer's catch-up would be large, and would carry writes that other peers also have.
 bool CatchUpClient::lacks_much(const Link& link) const {
-  return !ever_caught_up_ || is_large(link) ||
+  return !ever_caught_up() || is_large(link) ||
          std::ranges::any_of(cluster_.watermarks.all(), [&](const auto& row) {
            const auto& [origin, ours] = row;
            return origin != store_.self() && origin != link.peer().origin &&
@@ -345,7 +301,7 @@ bool CatchUpClient::lacks_much(const Link& link) const {
 bool CatchUpClient::copies_from_neighbour(Now now, Ms within) const {
   if (has_been_copied()) return false;
   return links_.any_established([&](const Link& link) {
-    const SteadyMs advanced_at = std::max(requests_[link].advanced_at, link.session.opened_at());
+    const SteadyMs advanced_at = std::max(turns_.of(link).advanced_at, link.session.opened_at());
     return is_live_neighbour(now, link) && !link.roles.is_joining() && !link.peer().address.empty() &&
            link.streams.in() != Link::In::live && now.steady - advanced_at < within;
   });
@@ -356,46 +312,11 @@ bool CatchUpClient::copies_from_neighbour(Now now, Ms within) const {
 bool CatchUpClient::prefers_neighbour(Now now, const Link& link) const {
   if (link.is_near()) return false;
   if (copies_from_neighbour(now, timing::takeover_wait)) return true;
-  if (ever_caught_up_ || now.steady - link.session.opened_at() >= timing::catch_up_stall) return false;
+  if (ever_caught_up() || now.steady - link.session.opened_at() >= timing::catch_up_stall) return false;
   if (cluster_.dialer.has_untried_seed()) return true;
   return std::ranges::any_of(cluster_.peers.running_members(), [&](const Member* member) {
     return cluster_.peers.lacks_link(*member) && !cluster_.dialer.has_failed(member->address);
   });
-}
-
-/// Returns how long a catch-up may pause before another peer is asked. A second source repeats the whole first
-/// copy, so a neighbour that sends it keeps its turn for as long as it counts as alive.
-Ms CatchUpClient::stall_max(Now now, const Link& link) const {
-  if (!link.is_near() || ever_caught_up_) return timing::catch_up_stall;
-  return link.activity.heard_at() + timing::takeover_wait - now.steady;
-}
-
-bool CatchUpClient::awaits_silent_source(Now now) const {
-  const auto silence = [&](const Link& link) { return now.steady - link.activity.heard_at(); };
-  const Link* const source = now.steady < source_.until ? links_.with(source_.peer) : nullptr;
-  return source != nullptr && source->is_near() && silence(*source) >= timing::catch_up_stall &&
-         links_.any_established(
-             [&](const Link& other) { return &other != source && silence(other) < timing::stream_gap; });
-}
-
-/// Returns true if the request to this peer must wait for another peer's catch-up. A node that has caught up
-/// before lets a neighbour wait for a limited time only, because it may have writes that the other peer lacks.
-bool CatchUpClient::is_deferred(Now now, const Link& link) {
-  const bool awaits_neighbour = !link.is_near() && region_source_.is_taken(now);
-  if ((!awaits_neighbour && !has_other_source(now, link)) || !lacks_much(link)) return false;
-  std::optional<SteadyMs>& since = requests_[link].deferred_at;
-  if (!since) since = now.steady;
-  return !link.is_near() || !ever_caught_up_ || now.steady - *since < timing::defer_max;
-}
-
-/// Makes large catch-ups from other peers wait for `span`, in favour of this peer's. A span of zero ends the
-/// wait. Does nothing while another peer has that priority.
-void CatchUpClient::claim_source(Now now, const Link& link, Ms span) {
-  if (!has_other_source(now, link)) source_ = {.peer = link.peer().origin, .until = now.steady + span};
-}
-
-void CatchUpClient::back_off(Now now, const Link& link) {
-  requests_[link].not_before = now.steady + timing::request_retry.after(requests_[link].resyncs);
 }
 
 /// Returns for how long to expect, from other peers, the writes that the peer `forgetful` has forgotten.
@@ -418,7 +339,7 @@ Ms CatchUpClient::patience_with(Now now, const Link& forgetful) const {
 bool CatchUpClient::expects_neighbour(Now now, const Link& peer) const {
   return std::ranges::any_of(peer.progress.watermarks().sorted(), [&](const auto& row) {
     const auto& [origin, watermark] = row;
-    if (origin == store_.self() || is_lost_after(now.wall - watermark.ms())) return false;
+    if (origin == store_.self() || Silence{now.wall - watermark.ms()}.is_lost()) return false;
     if (const Link* link = links_.with(origin)) return link->is_near() && !digests_.has_heard(*link);
     const Member* member = cluster_.membership.find(origin);
     return member == nullptr || (member->region == options_.region && !member->left);
@@ -427,12 +348,9 @@ bool CatchUpClient::expects_neighbour(Now now, const Link& peer) const {
 
 void CatchUpClient::request(Now now, Link& link, Request what, bool is_replay) {
   link.streams.on_requested(link.relays());
-  requests_[link].is_replay = is_replay;
-  requests_[link].began_at = now.steady;
-  requests_[link].is_for_region = what == Request::catch_up && !is_replay && !link.is_near() &&
-                                  (ever_caught_up_ ? lacks_much(link) : is_large(link));
-  if (requests_[link].is_for_region) region_source_.on_progress(now, link, false);
-  if (!is_replay) claim_source(now, link, stall_max(now, link));
+  const bool is_for_region = what == Request::catch_up && !is_replay && !link.is_near() &&
+                             (ever_caught_up() ? lacks_much(link) : is_large(link));
+  turns_.on_requested(now, link, is_replay, is_for_region);
   if (auto kept = cut_off_.extract(link.peer().origin); kept && !requests_[link].current)
     requests_[link].current = std::move(kept.mapped());
   send_request(now, link, what);
@@ -449,13 +367,13 @@ void CatchUpClient::send_request(Now now, Link& link, Request what) {
   // Do not resume if this node must now relay the records to its region but did not relay those received so
   // far. The region would never get that first part.
   const bool resumes = state.current && state.current->resync == (what == Request::resync) &&
-                       state.current->replay == state.is_replay &&
+                       state.current->replay == turns_.of(link).is_replay &&
                        (state.current->relayed || !link.streams.is_relay_requested());
   if (!resumes) state.current.reset();
   Digest digest = digests_.without_rows(link, what);
   if (what == Request::resync) digest.resync_up_to = resync_.up_to();
   if (resumes) digest.resume_token = state.current->resume_token;
-  digest.replays = state.is_replay;
+  digest.replays = turns_.of(link).is_replay;
   state.resumed_from = state.current;
   ++state.count;
   digests_.complete(now, link, digest);

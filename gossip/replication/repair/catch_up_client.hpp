@@ -7,16 +7,16 @@
 
 #include "gossip/cluster/cluster_state.hpp"
 #include "gossip/core/progress.hpp"
-#include "gossip/replication/repair/region_source.hpp"
+#include "gossip/replication/repair/catch_up_turns.hpp"
 #include "gossip/replication/repair/resync.hpp"
 #include "gossip/replication/streams/sender.hpp"
 
 namespace geolru::gossip {
 
 /// Each link has at most one request outstanding, and one catch-up under way. A catch-up raises no watermark
-/// before its end. Two rules pace the requests: a request that failed is retried after a back-off, and a large
-/// catch-up is taken from one source at a time, so that the same data does not arrive from every peer. The
-/// replays of different writers do not overlap, so they run side by side. A resync costs values, so it begins only when no peer is expected to deliver the missed writes.
+/// before its end. A request that failed is retried after a back-off, and a large one waits for its turn. The
+/// replays of different writers do not overlap, so they run side by side. A resync costs values, so it begins only
+/// when no peer is expected to deliver the missed writes.
 class CatchUpClient : Component {
  public:
   CatchUpClient(Context& context, Digests& digests, Replica& replica, const ClusterState& cluster,
@@ -27,7 +27,7 @@ class CatchUpClient : Component {
         cluster_{cluster},
         sender_{sender},
         restoration_{restoration},
-        region_source_{context, digests},
+        turns_{context, digests, first_copy_},
         resync_{context, replica} {}
 
   void schedule_requests() { is_due_ = true; }
@@ -35,23 +35,17 @@ class CatchUpClient : Component {
   void request_if_due(Now now);
   /// Sends the request that was deferred because the send window was full.
   void request_again(Now now, Link& link);
-  /// Returns true once any catch-up has completed since the store was last emptied.
-  [[nodiscard]] bool ever_caught_up() const { return ever_caught_up_; }
+  [[nodiscard]] const FirstCopy& first_copy() const { return first_copy_; }
+  [[nodiscard]] bool ever_caught_up() const { return first_copy_.has_ended(); }
   /// Returns true once the first copy is complete. A member that began alone has had none.
-  [[nodiscard]] bool has_been_copied() const { return ever_caught_up_ && cluster_.lifecycle.is_copied(); }
-  /// Returns true once a catch-up has completed from a peer other than a joining neighbour.
-  [[nodiscard]] bool has_met_source() const { return has_met_source_; }
-  /// Returns true once a catch-up has completed from a neighbour that had joined.
-  [[nodiscard]] bool has_copied_neighbour() const { return has_copied_neighbour_; }
+  [[nodiscard]] bool has_been_copied() const { return ever_caught_up() && cluster_.lifecycle.is_copied(); }
   /// Called every round. Coordinates the large catch-ups from other regions with the neighbours.
   void on_round(Now now);
   /// Returns true if this peer should not be invited to send missing writes. Either another peer is already
   /// sending them, or doing so would replace an interrupted catch-up that can still be resumed.
   [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
-  /// Returns true while a neighbour that has fallen silent keeps its turn, although another peer could go on.
-  [[nodiscard]] bool awaits_silent_source(Now now) const;
-  [[nodiscard]] RegionSource& region_source() { return region_source_; }
-  [[nodiscard]] const RegionSource& region_source() const { return region_source_; }
+  [[nodiscard]] CatchUpTurns& turns() { return turns_; }
+  [[nodiscard]] const CatchUpTurns& turns() const { return turns_; }
 
   // -- The catch-up under way ------------------------------------------------------------------------
 
@@ -60,7 +54,7 @@ class CatchUpClient : Component {
   /// Called when the peer starts or stops streaming to this node, or using this node to relay its writes.
   void on_role_changed(Now now, Link& link);
   /// Called when the peer's records arrive. While they are a catch-up, other peers' large catch-ups wait.
-  void on_records(Now now, const Link& link);
+  void on_records(Now now, const Link& link) { turns_.on_records(now, link, is_receiving(link)); }
   /// Called when the peer says how far its catch-up has come. Logs the progress of the first copy.
   void on_scanned(Now now, const Link& link, unsigned percent);
   [[nodiscard]] std::optional<CatchUp> catch_up_of(const Link& link, std::uint32_t stream) const {
@@ -89,7 +83,7 @@ class CatchUpClient : Component {
   void start_over();
   /// Called when this node has emptied its store, and so needs a full copy again.
   void start_from_nothing() {
-    ever_caught_up_ = is_restored_ = false;
+    first_copy_.on_emptied();
     copying_.reset();
   }
 
@@ -102,31 +96,18 @@ class CatchUpClient : Component {
 
  private:
   struct CatchUpRequest {
-    std::uint32_t count = 0;      // Number of requests sent.
-    SteadyMs not_before{};        // Earliest time of the next request.
-    bool is_replay = false;       // The last request was for the peer's own writes only.
-    SteadyMs began_at{};          // When the current catch-up was requested, or began if it is a push.
-    SteadyMs advanced_at{};       // When the peer last began a catch-up, or sent records of its stream.
-    bool is_of_joiner = false;    // The peer was joining when it began the current catch-up.
-    SteadyMs no_resync_before{};  // Earliest time of a new resync.
-    SteadyMs stopped_at{};        // When the peer last stopped a stream.
+    std::uint32_t count = 0;               // Number of requests sent.
+    SteadyMs not_before{};                 // Earliest time of the next request.
+    bool is_of_joiner = false;             // The peer was joining when it began the current catch-up.
+    SteadyMs no_resync_before{};           // Earliest time of a new resync.
+    SteadyMs stopped_at{};                 // When the peer last stopped a stream.
     std::optional<SteadyMs> behind_since;  // Since when this node may lack writes that the peer dropped.
     bool has_asked_other = false;          // Another peer was asked for the writes that this peer dropped.
     unsigned resyncs = 0;                  // Number of resyncs with this peer since this node last kept up.
-    std::optional<SteadyMs> deferred_at;   // Since when the request waits for another peer's catch-up.
-    bool is_for_region = false;           // The neighbours wait for the requested catch-up; see RegionSource.
-    bool is_cancelled = false;            // The peer was told to stop, but records may still be on their way.
-    std::optional<CatchUp> resumed_from;  // The catch-up that the last request asked to resume.
-    std::optional<CatchUp> current;       // The catch-up that is under way.
+    std::optional<CatchUp> resumed_from;   // The catch-up that the last request asked to resume.
+    std::optional<CatchUp> current;        // The catch-up that is under way.
   };
 
-  /// The peer from which this node is taking a catch-up. Large catch-ups from other peers wait until `until`.
-  struct Source {
-    Origin peer = Origin::none;
-    SteadyMs until{};
-  };
-
-  void coordinate(Now now, Link& link);
   void exchange_testimony(Now now, Link& link);
   [[nodiscard]] bool may_replay(Now now, const Link& link) const;
   [[nodiscard]] bool is_large(const Link& link) const;
@@ -138,13 +119,6 @@ class CatchUpClient : Component {
   [[nodiscard]] bool lacks_much(const Link& link) const;
   [[nodiscard]] bool copies_from_neighbour(Now now, Ms within) const;
   [[nodiscard]] bool prefers_neighbour(Now now, const Link& link) const;
-  [[nodiscard]] Ms stall_max(Now now, const Link& link) const;
-  [[nodiscard]] bool is_deferred(Now now, const Link& link);
-  [[nodiscard]] bool has_other_source(Now now, const Link& link) const {
-    return now.steady < source_.until && source_.peer != link.peer().origin;
-  }
-  void claim_source(Now now, const Link& link, Ms span);
-  void back_off(Now now, const Link& link);
   void send_request(Now now, Link& link, Request what);
   void keep_catch_up(Now now, Link& link);
   void begin_resync(Now now, Link& link, Hlc behind);
@@ -155,13 +129,10 @@ class CatchUpClient : Component {
   const ClusterState& cluster_;
   Sender& sender_;
   Restoration& restoration_;
-  RegionSource region_source_;
+  FirstCopy first_copy_{options_.restart.restored.has_value()};
+  CatchUpTurns turns_;
   Resync resync_;
   bool is_due_ = false;
-  bool ever_caught_up_ = false;
-  bool has_met_source_ = false, has_copied_neighbour_ = false;
-  bool is_restored_ = options_.restart.restored.has_value();  // The store has values to lose from the start.
-  Source source_;
   std::map<Origin, CatchUp> cut_off_;  // Catch-ups that lost their link and can resume, by sender.
   PerLink<CatchUpRequest> requests_{links_};
 };

@@ -35,7 +35,7 @@ const Link* Invitations::pushing_link() const {
 }
 
 void Invitations::on_round(Now now) {
-  if (client_.region_source().is_taken(now)) caught_up_at_ = now.steady;
+  if (client_.turns().awaits_neighbour(now)) caught_up_at_ = now.steady;
   const Link* const pushing = pushing_link();
   if (pushing == nullptr) return take_detours(now);
   // A push replaces its sender's stream, so it repeats only the backlog of other writers.
@@ -95,9 +95,8 @@ bool Invitations::has_detour(Now now, Origin writer) const {
       cluster_.inflow.awaits_backlog(now) && caught_up_at_ < cluster_.inflow.backlog_since();
   if (is_healing && !has_detour_ && now.steady - cluster_.inflow.backlog_since() < timing::relink_wait)
     return false;
-  const Ms absent_for = cluster_.inflow.absent_for(now, writer);
-  return absent_for >= timing::stream_gap &&
-         cluster_.watermarks.stalled_for(writer, now.steady) < std::min(absent_for, timing::relink_wait);
+  const Silence absence = cluster_.inflow.absence_of(now, writer), silence{now, cluster_.watermarks, writer};
+  return absence.is_quiet() && silence < absence && !silence.is_lost();
 }
 
 bool Invitations::has_news(const Link& link, Origin writer) const {
@@ -106,11 +105,11 @@ bool Invitations::has_news(const Link& link, Origin writer) const {
 
 /// A writer of which no detour has brought news is left to anti-entropy, unless that is paused.
 bool Invitations::is_wanted(Now now, const Member& writer) const {
-  if (cluster_.inflow.absent_for(now, writer.origin) < timing::stream_gap) return false;
+  if (!cluster_.inflow.absence_of(now, writer.origin).is_quiet()) return false;
   if (cluster_.inflow.awaits_backlog(now) && !has_detour(now, writer.origin))
     return links_.any_established([&](const Link& link) { return has_news(link, writer.origin); });
   return !writer.left &&
-         (has_detour_ || cluster_.watermarks.stalled_for(writer.origin, now.steady) < timing::detour_kept);
+         (has_detour_ || !Silence{now, cluster_.watermarks, writer.origin}.has_outlasted_detour());
 }
 
 /// Returns true if the writer has ended, as far as the peer knows, and a member of its region still streams.
@@ -120,7 +119,7 @@ bool Invitations::has_proxy(Now now, const Link& link, Origin writer) const {
   return link.speaks_replays() && std::ranges::any_of(cluster_.membership.all(), [&](const auto& row) {
            return row.second.region != options_.region &&
                   row.second.region == cluster_.membership.find(writer)->region &&
-                  cluster_.inflow.absent_for(now, row.first) < timing::stream_gap;
+                  !cluster_.inflow.absence_of(now, row.first).is_quiet();
          });
 }
 
@@ -128,10 +127,9 @@ bool Invitations::has_proxy(Now now, const Link& link, Origin writer) const {
 bool Invitations::may_add_to_backlog(Now now, const Link& link, Origin writer) const {
   if (link.is_near()) return true;
   if (now.steady < rests_until_) return false;
-  const Ms waited =
-      std::min(cluster_.inflow.absent_for(now, writer), now.steady - cluster_.inflow.backlog_since());
-  return has_detour(now, writer) ||
-         (!has_proxy(now, link, writer) && has_news(link, writer) && waited >= timing::relink_wait);
+  const bool has_waited = cluster_.inflow.absence_of(now, writer).is_lost() &&
+                          now.steady - cluster_.inflow.backlog_since() >= timing::relink_wait;
+  return has_detour(now, writer) || (!has_proxy(now, link, writer) && has_news(link, writer) && has_waited);
 }
 
 /// Prefers a neighbour with a lower origin, and then another region. So one member of this region takes the
@@ -140,7 +138,7 @@ Link* Invitations::source_for(Now now, const Member& writer) {
   const WallMs recently = store_.clock().now(now.wall) - timing::lag_worth_pushing;
   const bool awaits_backlog = cluster_.inflow.awaits_backlog(now);
   const Hlc ours = cluster_.watermarks.of(writer.origin);
-  const bool has_advanced = cluster_.watermarks.stalled_for(writer.origin, now.steady) < timing::stream_gap;
+  const bool has_advanced = !Silence{now, cluster_.watermarks, writer.origin}.is_quiet();
   // The source of the last push knows what it has sent beyond its watermarks, which another would send again.
   const auto merit = [&](const Link& link) {
     return std::tuple{link.is_near(), link.peer().origin == last_source_,
@@ -150,7 +148,7 @@ Link* Invitations::source_for(Now now, const Member& writer) {
   Link* informed = nullptr;  // The other peer with news that has the highest merit.
   std::vector<Link*> others;
   for (const auto& [origin, link] : links_.established()) {
-    if (now.steady - link->activity.heard_at() >= timing::stream_gap) continue;
+    if (Silence{now, *link}.is_quiet()) continue;
     const Hlc known = link->progress.watermarks().find(writer.origin);
     const bool is_informed = known.ms() > recently || (has_advanced && known >= ours) ||
                              (awaits_backlog && has_news(*link, writer.origin));

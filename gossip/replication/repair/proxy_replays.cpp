@@ -6,10 +6,6 @@
 namespace geolru::gossip {
 namespace {
 
-/// Another region asks for a writer before that writer counts as stalled. No running writer is silent this long.
-constexpr Ms silence_min = timing::remote_heartbeat_idle * 3 / 2;
-/// This long after a writer's end, its proxy has either finished or has a late stream.
-constexpr Ms proxy_seen_within{7'000};
 /// The ended writer's watermark follows the proxy's last record within this time: three idle heartbeats and a report.
 constexpr Ms proxy_confirmed_within = 4 * timing::remote_heartbeat_idle;
 
@@ -131,18 +127,21 @@ void ProxyReplays::rewind(const Link& link) {
 bool ProxyReplays::is_left_to_proxy(Now now, const Link& link, Origin writer) {
   // A restart removes the old incarnation from the membership, so its region is unknown.
   const Member* const ended = cluster_.membership.find(writer);
-  Ms silence = cluster_.watermarks.stalled_for(writer, now.steady);
+  Silence silence{now, cluster_.watermarks, writer};
   // The last watermark of a neighbour that has crashed may have come late, through another neighbour.
   if (ended != nullptr && cluster_.peers.lacks_link(*ended))
-    silence = std::max(silence, cluster_.freshness.lag_of(now, writer).value_or(silence));
-  if (!link.speaks_replays() || writer == Origin::none || silence < silence_min) return false;
+    silence = std::max(silence, Silence{cluster_.freshness.lag_of(now, writer).value_or(Ms{0})});
+  // Another region asks for a writer before that writer counts as stalled.
+  if (!link.speaks_replays() || writer == Origin::none ||
+      !silence.misses_heartbeat(timing::remote_heartbeat_idle))
+    return false;
   const auto lags = [&](Origin origin) {
     return cluster_.watermarks.of(origin).ms() - link.progress.watermarks().find(origin).ms() >
-           timing::stream_gap;
+           timing::stream_lag_max;
   };
   const bool may_begin =
-      silence < proxy_seen_within && std::min(cluster_.watermarks.of(writer), store_.newest(writer)) >
-                                         link.progress.watermarks().find(writer);
+      !silence.has_outlasted_proxy() && std::min(cluster_.watermarks.of(writer), store_.newest(writer)) >
+                                            link.progress.watermarks().find(writer);
   bool has_proxy = false;
   for (const auto& [origin, member] : cluster_.membership.all()) {
     if (origin == writer || (ended != nullptr && member.region != ended->region) ||

@@ -28,7 +28,7 @@ class CatchUpWindow {
   [[nodiscard]] std::size_t frame_bytes() const;
   /// Called before a transfer that probably shares a congested line. A window that was just in use fits that line.
   void start_slowly(SteadyMs now) {
-    if (now - filled_at_ >= timing::stream_gap) size_ = size_min;
+    if (now - filled_at_ >= timing::stream_lag_max) size_ = size_min;
   }
 
   void on_sent(std::size_t bytes, For use = For::stream) {

@@ -94,15 +94,13 @@ void Receiver::send_receipt(Now now, Link& link) {
 
 void Receiver::on_tick(Now now) {
   // The next source of the first copy gets a whole `connect_timeout`.
-  if (catch_up_client_.awaits_silent_source(now)) cluster_.lifecycle.on_copy_advanced(now);
+  if (catch_up_client_.turns().awaits_silent_source(now)) cluster_.lifecycle.on_copy_advanced(now);
   for (const auto& [origin, link] : links_.established()) {
     // On a narrow link, one frame of the first copy can take longer than `connect_timeout`.
-    const SteadyMs heard_at = link->activity.heard_at();
-    if (heard_at - link->activity.framed_at() >= timing::catch_up_stall &&
-        now.steady - heard_at < timing::catch_up_stall)
+    if (link->activity.has_slow_frame() && !Silence{now, *link}.stalls_catch_up())
       cluster_.lifecycle.on_copy_advanced(now);
     const bool may_relay = link->speaks_receipts() && (!link->is_near() || link->peer().address.empty());
-    if (may_relay && (streams_[*link].receipt_due || link->activity.heard_at() > link->activity.framed_at()))
+    if (may_relay && (streams_[*link].receipt_due || link->activity.is_within_frame()))
       send_receipt(now, *link);
     // An empty message shows the neighbours that the late stream is moving, so that they invite no push.
     if (relays_chunks_ && link->is_near() && link->takes_chunks_first() &&

@@ -75,7 +75,7 @@ void Sender::on_receipt(Now now, Link& link, const Receipt& receipt) {
 
 void Sender::on_tick(Now now, Link& link) {
   // After a cut, all links resume at once, and most of their relays are about to be dropped.
-  if (link.is_paced() && now.steady - timing::catch_up_stall >= link.receipt_overdue_at())
+  if (link.is_paced() && now.steady - timing::catch_up_stall >= Silence::receipt_overdue_at(link))
     streams_[link].window.start_slowly(now.steady);
   watch_backlog(now, link);
   tend_proxy(now, link);
@@ -111,7 +111,7 @@ bool Sender::is_turn_over(unsigned batches) {
 /// A stuck relay gets no more records. After a short cut, they would cross beside those for the next relay.
 bool Sender::is_window_open(Now now, const Link& link, CatchUpWindow::For use) const {
   return streams_[link].window.is_open(now, use) &&
-         (!link.is_paced() || now.steady < link.receipt_overdue_at());
+         (!link.is_paced() || now.steady < Silence::receipt_overdue_at(link));
 }
 
 void Sender::pump(Now now, Link& link) {

@@ -48,7 +48,7 @@ bool Sender::has_backlog_for(Now now, const Link& peer) const {
     const Hlc acknowledged = link.progress.watermarks().find(store_.self());
     const bool is_starting = now.steady - streams_[link].live_at < timing::relink_wait;
     return link.speaks_replays() && link.roles.role() == Role::ingress && is_starting &&
-           now.steady - link.activity.heard_at() < timing::stream_gap && acknowledged.ms() < lately &&
+           !Silence{now, link}.is_quiet() && acknowledged.ms() < lately &&
            store_.newest(store_.self()) > acknowledged;
   });
 }
@@ -125,7 +125,7 @@ void Sender::watch_backlog(Now now, Link& link) {
       is_live ? stream.pass_watermarks.value_or(Stamps{}) : scans_[link].promised, store_.self());
   const WallMs acknowledged = link.progress.watermarks().find(store_.self()).ms();
   if (!goal.is_zero() &&
-      acknowledged - stream.covered.ms() > std::max(goal.ms() - acknowledged, timing::stream_gap))
+      acknowledged - stream.covered.ms() > std::max(goal.ms() - acknowledged, timing::stream_lag_max))
     stop_stream(now, link);
 }
 

@@ -151,7 +151,7 @@ Stamps Sender::relayed_watermarks(Now now) const {
   Stamps watermarks;
   for (const Link& link : links_) {
     // A push can make a stream live without a request, so the last request may be older than the peer's role.
-    if (!link.is_streaming_in(now.steady) || !link.relays()) continue;
+    if (!is_streaming_in(now, link) || !link.relays()) continue;
     crdt::raise_stamp(watermarks, link.peer().origin, Hlc{});
     if (link.streams.in() == Link::In::live && link.streams.is_relay_requested())
       crdt::raise_stamp(watermarks, link.peer().origin,

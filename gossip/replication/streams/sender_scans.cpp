@@ -100,7 +100,7 @@ Ms Sender::lag_behind(const Stamps& held_there, const Stamps& watermarks) {
   Ms lag{};
   for (const auto& [origin, ours] : watermarks) {
     const Hlc theirs = crdt::find_stamp(held_there, origin);
-    if (!theirs.is_zero() && ours.ms() - theirs.ms() > std::max(lag, timing::stream_gap))
+    if (!theirs.is_zero() && ours.ms() - theirs.ms() > std::max(lag, timing::stream_lag_max))
       lag = std::max(lag, std::min(ours, store_.newest(origin)).ms() - theirs.ms());
   }
   return lag;
@@ -122,7 +122,7 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   // After a cut, a writer tries several relays at once and keeps one. The others' first windows are wasted, so a
   // backlog begins with a small window. A writer that started during the cut has no watermark to show its lag.
   const bool lacks_all = is_replay && stream.covered.is_zero() && !store_.newest(store_.self()).is_zero();
-  if (lag > timing::stream_gap || lacks_all || (is_replay && has_backlog_for(now, link)))
+  if (lag > timing::stream_lag_max || lacks_all || (is_replay && has_backlog_for(now, link)))
     stream.window.start_slowly(now.steady);
   // A second scan would not pay for a short push, nor for a peer that has nothing to invalidate.
   const bool is_short = catch_up.kind == CatchUpKind::push && lag < timing::relink_wait;
@@ -274,7 +274,7 @@ bool Sender::is_streamed(Now now, const Link& link, Origin origin) const {
   if (link.streams.out() != Link::Out::live) return false;
   if (origin == store_.self()) return true;
   const Link* const writer = links_.with(origin);
-  return link.is_near() && writer != nullptr && writer->relays() && writer->is_streaming_in(now.steady) &&
+  return link.is_near() && writer != nullptr && writer->relays() && is_streaming_in(now, *writer) &&
          writer->streams.in() == Link::In::live && writer->streams.peer_watermark() >= watermarks_.of(origin);
 }
 
@@ -336,7 +336,7 @@ bool Sender::may_lack_unmarked_orphans(Now now, const Link& link) const {
         origin == store_.self() || links_.with(origin) != nullptr)
       return false;
     const auto summary = store_.orphan_summary(origin, {});
-    return !summary.empty() && is_lost_after(now.wall - summary.newest.ms()) &&
+    return !summary.empty() && Silence{now.wall - summary.newest.ms()}.is_lost() &&
            !pushes_.has_sent(link, origin, summary);
   });
 }

@@ -1,4 +1,4 @@
-#include "gossip/cluster/inflow.hpp"
+#include "gossip/liveness/inflow.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -9,7 +9,7 @@ namespace geolru::gossip {
 std::vector<Origin> Inflow::streamed(Now now) const {
   std::vector<Origin> origins;
   for (const auto& [origin, link] : links_.established()) {
-    if (!link->is_streaming_in(now.steady)) continue;
+    if (!is_streaming_in(now, *link)) continue;
     origins.push_back(origin);
     for (const auto& [relayed, watermark] : link->progress.streamed()) origins.push_back(relayed);
   }
@@ -32,21 +32,20 @@ void Inflow::on_round(Now now) {
     Writer& writer = writers_.try_emplace(origin, Writer{now.steady, has_until}).first->second;
     const Ms lag = time - std::exchange(writer.had_until, has_until);
     const auto has_returned = [&](SteadyMs& last) {
-      return now.steady - std::exchange(last, now.steady) >= timing::stream_gap;
+      return Silence{now.steady - std::exchange(last, now.steady)}.is_quiet();
     };
     // After a cut, a writer may be heard before any stream of its region has begun.
     const Link* const link = links_.with(origin);
-    bool has_backlog = link != nullptr && link->speaks_replays() &&
-                       now.steady - link->activity.heard_at() <= timing::round_interval &&
+    bool has_backlog = link != nullptr && link->speaks_replays() && Silence{now, *link}.is_within_round() &&
                        has_returned(writer.heard_at);
     if (std::ranges::binary_search(origins, origin)) {
       if (member.region != options_.region) watermarks_.note_streamed(origin, now.steady);
-      if (lag > timing::stream_gap) late_.insert(origin);
+      if (lag > timing::stream_lag_max) late_.insert(origin);
       has_backlog = has_returned(writer.streamed_at) || has_records;
     }
     if (has_backlog)
       backlog_until_ =
-          std::max(backlog_until_, now.steady + std::min(lag - timing::stream_gap, timing::relink_wait));
+          std::max(backlog_until_, now.steady + std::min(lag - timing::stream_lag_max, timing::relink_wait));
   }
 }
 

@@ -1,4 +1,4 @@
-// gossip/cluster/inflow.hpp – tracks whose streams reach this node, directly or through a relay.
+// gossip/liveness/inflow.hpp – tracks whose streams reach this node, directly or through a relay.
 // Not thread-safe: the engine serialises all calls.
 //
 // An old watermark has two possible causes, which need opposite remedies. If the writer's stream is *absent*,
@@ -9,9 +9,7 @@
 #include <map>
 #include <set>
 
-#include "gossip/core/membership.hpp"
-#include "gossip/core/watermarks.hpp"
-#include "gossip/link/context.hpp"
+#include "gossip/liveness/peers.hpp"
 
 namespace geolru::gossip {
 
@@ -36,9 +34,9 @@ class Inflow : Component {
   [[nodiscard]] bool is_busy(Now now) const { return now.steady < busy_until_; }
   [[nodiscard]] SteadyMs backlog_since() const { return backlog_since_; }
   /// Returns the time since the member's stream last reached this node, or since the member became known.
-  [[nodiscard]] Ms absent_for(Now now, Origin member) const {
+  [[nodiscard]] Silence absence_of(Now now, Origin member) const {
     const auto writer = writers_.find(member);
-    return writer == writers_.end() ? Ms{0} : now.steady - writer->second.streamed_at;
+    return Silence{writer == writers_.end() ? Ms{0} : now.steady - writer->second.streamed_at};
   }
 
  private:
