@@ -23,11 +23,13 @@ class Sieve final : public EvictionPolicy {
     Sample unvisited = sample;
     unvisited.entries = sample.entries.first(count);
     if (sample.seeks_unread) unread_.keep_first(unvisited);
-    const auto newest = std::ranges::partition(unvisited.entries, [&](const Candidate& each) {
+    const auto is_older = [&](const Candidate& each) {
       return ticks::age_of(each.use.tick, sample.now) > newest_ticks;
-    });
-    if (!newest.empty()) newest_.keep_oldest({newest, sample.now});
-    unvisited.entries = unvisited.entries.first(count - newest.size());
+    };
+    const auto begin = unvisited.entries.begin(), end = unvisited.entries.end();
+    const auto newest = std::partition(begin, end, is_older);
+    if (newest != end) newest_.keep_oldest({{newest, end}, sample.now});
+    unvisited.entries = {begin, newest};
     unvisited_.keep_first(unvisited);
   }
   Index::Cell choose(MayGo which, const Block* spare, Sampling sampling) override {
