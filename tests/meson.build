@@ -140,6 +140,7 @@ gossip_tests = files(
   'gossip/fetch_test.cpp',
   'gossip/first_copy_test.cpp',
   'gossip/floors_test.cpp',
+  'gossip/forgetting_test.cpp',
   'gossip/handover_test.cpp',
   'gossip/handshake_test.cpp',
   'gossip/health_test.cpp',

@@ -22,9 +22,11 @@ class Reserve {
   /// Takes `bytes` from the reserve. Returns false, and takes nothing, if they would exceed the limit.
   [[nodiscard]] bool take(std::size_t bytes, For use) {
     if (use == For::values) return add_within(taken_, bytes, limit_for_values());
-    if (!add_within(stubs_, bytes, share())) return false;
-    if (add_within(taken_, bytes, limit_)) return true;
-    stubs_.fetch_sub(bytes, std::memory_order_relaxed);
+    if (add_within(stubs_, bytes, share())) {
+      if (add_within(taken_, bytes, limit_)) return true;
+      stubs_.fetch_sub(bytes, std::memory_order_relaxed);
+    }
+    loans_refused_.fetch_add(1, std::memory_order_relaxed);
     return false;
   }
   void give_back(std::size_t bytes, For use) {
@@ -33,6 +35,7 @@ class Reserve {
   }
 
   [[nodiscard]] std::size_t taken() const { return taken_.load(std::memory_order_relaxed); }
+  [[nodiscard]] std::size_t loans_refused() const { return loans_refused_.load(std::memory_order_relaxed); }
   [[nodiscard]] std::size_t share() const { return share_of(limit_); }
   /// Returns true if values must be dropped before `use` takes `bytes`.
   [[nodiscard]] bool must_drop_values(std::size_t bytes, For use) const {
@@ -53,7 +56,7 @@ class Reserve {
   }
 
   const std::size_t limit_;
-  std::atomic<std::size_t> taken_{0};
+  std::atomic<std::size_t> taken_{0}, loans_refused_{0};
   std::atomic<std::size_t> stubs_{0};  // The part of `taken_` that stubs have.
 };
 

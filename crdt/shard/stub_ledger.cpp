@@ -5,8 +5,9 @@
 //
 //   1. Forget stubs that all peers have acknowledged. That harms nobody.
 //   2. Borrow memory from the store's reserve, and forget nothing.
-//   3. Forget stubs that this node's watermarks cover. The peers that lack them have to resync.
-//   4. Forget any stubs, if at least half are uncovered. If their origin is dead, all nodes have to resync.
+//   3. Forget stubs whose acknowledgements are provisional. That harms only a peer that was overlooked.
+//   4. Forget stubs that this node's watermarks cover. The peers that lack them have to resync.
+//   5. Forget any stubs, if at least half are uncovered. If their origin is dead, all nodes have to resync.
 //
 // While young stubs exceed the budget, evictions take the first step at once, and leave only Traces.
 #include "crdt/shard/stub_ledger.hpp"
@@ -125,7 +126,9 @@ void StubLedger::drop_origins(const std::vector<bool>& goes, Hlc highest) {
 Hlc StubLedger::forgettable_up_to(Origin origin, Forgets which) const {
   if (which == Forgets::any) return any_stamp;
   if (!acknowledged_) return watermark_of(origin);
-  const Hlc acknowledged = find_stamp(*acknowledged_, origin);
+  Hlc acknowledged = find_stamp(*acknowledged_, origin);
+  if (which != Forgets::acknowledged && provisional_)
+    acknowledged = std::max(acknowledged, find_stamp(*provisional_, origin));
   return which == Forgets::covered ? std::max(acknowledged, watermark_of(origin)) : acknowledged;
 }
 
@@ -276,6 +279,10 @@ bool StubLedger::relieve_stubs(WallMs now) {
   if (needed <= loan_) return false;
   if (borrow(needed - loan_)) return true;
 
+  if (provisional_) {
+    sample = sample_stubs(Forgets::provisional, old);
+    if (forget_oldest(sample, sample.sampled / forgotten_share, Forgets::provisional, any_stamp)) return true;
+  }
   sample = sample_stubs(Forgets::covered, old);
   const Forgets which = 2 * sample.count > sample.sampled ? Forgets::covered : Forgets::any;
   if (which == Forgets::any) sample = sample_stubs(which, old);
@@ -325,7 +332,7 @@ StubTable StubLedger::reset(Arena& arena) noexcept {
   StubTable old = std::exchange(stubs_, StubTable{arena});
   publish_size();
   repay_loan();
-  watermarks_ = acknowledged_ = nullptr;
+  watermarks_ = acknowledged_ = provisional_ = nullptr;
   threshold_ = dropped_gc_horizon_ = risen_ = last_victim_ = {};
   traces_.reset();
   superseded_count_ = counter_max_ = 0;
@@ -366,7 +373,7 @@ std::string_view StubLedger::check(std::span<std::size_t> held) const {
 
 StubPressure StubLedger::pressure(WallMs now) const {
   using Level = StubPressure::Level;
-  if (traces_.are_wanted(now)) return {.level = Level::waiting, .horizon = std::max(oldest(), last_victim_)};
+  if (traces_.are_wanted(now)) return {.level = Level::flooded, .horizon = std::max(oldest(), last_victim_)};
   const bool is_over = options_.stubs.excess(stubs_.bytes(), size()) != 0;
   const bool is_near = options_.stubs.excess(2 * stubs_.bytes(), 2 * size() + 1) != 0;
   return {.level = is_over ? Level::waiting : is_near ? Level::high : Level::low, .horizon = oldest()};

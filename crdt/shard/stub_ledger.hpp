@@ -114,7 +114,11 @@ class StubLedger {
 
   /// See `EngineStore::keep_uncovered` and `EngineStore::keep_unacknowledged`.
   void keep_uncovered(std::shared_ptr<const Stamps> watermarks) { watermarks_ = std::move(watermarks); }
-  void keep_unacknowledged(std::shared_ptr<const Stamps> stamps) { acknowledged_ = std::move(stamps); }
+  void keep_unacknowledged(std::shared_ptr<const Stamps> acknowledged,
+                           std::shared_ptr<const Stamps> provisional) {
+    acknowledged_ = std::move(acknowledged);
+    provisional_ = std::move(provisional);
+  }
   [[nodiscard]] bool is_covered(Origin origin, Hlc stamp) const {
     return watermarks_ && stamp <= find_stamp(*watermarks_, origin);
   }
@@ -178,7 +182,7 @@ class StubLedger {
 
  private:
   /// Which stubs may be forgotten; see stub_ledger.cpp.
-  enum class Forgets : std::uint8_t { acknowledged, covered, any };
+  enum class Forgets : std::uint8_t { acknowledged, provisional, covered, any };
   struct StubSample;
   /// Evictions raise a GC horizon in steps of 128 ms, because the engine locks all shards after each rise.
   static constexpr std::uint64_t step_mask = Hlc::at(WallMs{Ms{128}}).raw - 1;
@@ -225,8 +229,8 @@ class StubLedger {
   std::array<Place, StubTable::erased_at_once_max> superseded_{};
   Hlc oldest_;      // Lower bound on the stamps of all stubs.
   Hlc met_oldest_;  // The next value of `oldest_`: the lowest stamp added or kept since the sifting began.
-  std::shared_ptr<const Stamps> watermarks_;    // This node's watermarks. Null: every stub counts as covered.
-  std::shared_ptr<const Stamps> acknowledged_;  // Null: no peer has to acknowledge anything.
+  std::shared_ptr<const Stamps> watermarks_;  // This node's watermarks. Null: every stub counts as covered.
+  std::shared_ptr<const Stamps> acknowledged_, provisional_;  // Null: no peer has to acknowledge anything.
   // A stub is forgotten if its stamp is at or below both this threshold and `kept_above` of its origin. The
   // GC horizons already account for such stubs.
   Hlc threshold_;

@@ -9,10 +9,10 @@ namespace geolru::crdt {
 
 struct StubPressure {
   enum class Level : std::uint8_t {
-    low,   ///< Stubs take less than half of their budget.
-    high,  ///< Stubs will have to be forgotten soon.
-    /// Stubs exceed their budget, because they are young or not acknowledged, or they would without Traces.
-    waiting,
+    low,      ///< Stubs take less than half of their budget.
+    high,     ///< Stubs will have to be forgotten soon.
+    waiting,  ///< Stubs exceed their budget, because they are young or not acknowledged.
+    flooded,  ///< Young stubs exceed their budget, or would without Traces. So they displace values.
   };
   Level level = Level::low;  ///< The level of the fullest shard.
   Hlc horizon;               ///< No shard is about to forget a write with a later stamp.

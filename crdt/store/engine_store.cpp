@@ -154,8 +154,9 @@ void EngineStore::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks
   each_shard([&](Shard& shard) { shard.stubs().keep_uncovered(watermarks); });
 }
 
-void EngineStore::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged) {
-  each_shard([&](Shard& shard) { shard.stubs().keep_unacknowledged(acknowledged); });
+void EngineStore::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged,
+                                      const std::shared_ptr<const Stamps>& provisional) {
+  each_shard([&](Shard& shard) { shard.stubs().keep_unacknowledged(acknowledged, provisional); });
 }
 
 StubPressure EngineStore::stub_pressure() {

@@ -90,6 +90,7 @@ StoreStats StoreCore::stats() {
     sum.bytes = bytes_.load(std::memory_order_relaxed);
     overdrawn = overdraft_.bytes();
   }
+  sum.loans_refused = reserve_->loans_refused();
   sum.reserve_bytes = reserve_->taken();
   std::size_t in_arena = 0;
   sum.pinned_bytes = arena_->pinned_bytes();

@@ -57,8 +57,7 @@ inline constexpr Ms cut_off_wait{2'000};  ///< Wait for the sender of a broken c
 inline constexpr Ms resync_kept{10'000}, resync_kept_most{60'000};
 
 // Clocks.
-inline constexpr Ms offset_warning_interval{
-    60'000};  ///< Interval between warnings about one peer's clock offset.
+inline constexpr Ms offset_warning_interval{60'000};  ///< Between warnings about one peer's clock.
 /// A node that stopped sending writes because its clock was wrong resumes after the clocks agree this long.
 inline constexpr Ms clock_right_for{2'000};
 inline constexpr Ms rounding{1};  ///< Error of comparing two clocks that are read in whole milliseconds.

@@ -1,7 +1,5 @@
 #include "gossip/decide/deciding.hpp"
 
-#include <utility>
-
 namespace geolru::gossip {
 
 std::optional<Decision> Deciding::decide(Now now, const CallRequest& request) {

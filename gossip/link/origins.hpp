@@ -2,7 +2,6 @@
 // watermarks in a plain array. Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string_view>

@@ -5,20 +5,14 @@
 
 namespace geolru::gossip {
 
-/// Returns the sorted origins that a heard peer streams or relays to this node.
-std::vector<Origin> Inflow::streamed(Now now) const {
-  std::vector<Origin> origins;
+void Inflow::on_round(Now now) {
+  std::vector<Origin> origins;  // Those that a heard peer streams or relays to this node.
   for (const auto& [origin, link] : links_.established()) {
     if (!is_streaming_in(now, *link)) continue;
     origins.push_back(origin);
     for (const auto& [relayed, watermark] : link->progress.streamed()) origins.push_back(relayed);
   }
   std::ranges::sort(origins);
-  return origins;
-}
-
-void Inflow::on_round(Now now) {
-  const std::vector<Origin> origins = streamed(now);
   // A wrong clock can hold a watermark back for good, so lag means a backlog only while records arrive.
   const bool has_records = std::exchange(has_arrivals_, false);
   if (has_records) busy_until_ = now.steady + timing::relink_wait;

@@ -46,8 +46,6 @@ class Inflow : Component {
     SteadyMs heard_at{};
   };
 
-  [[nodiscard]] std::vector<Origin> streamed(Now now) const;
-
   Watermarks& watermarks_;
   const Membership& membership_;
   std::map<Origin, Writer> writers_;

@@ -3,9 +3,18 @@
 
 #include "gossip/core/watermarks.hpp"
 #include "gossip/link/link.hpp"
-#include "gossip/liveness/limits.hpp"
 
 namespace geolru::gossip {
+namespace timing {
+
+/// Only this folder may name these limits.
+inline constexpr Ms quiet_after{2'000}, suspect_after{3'000}, unreachable_after{10'000};
+/// Within this time, all neighbours notice a node's silence or return, and move its keys.
+inline constexpr Ms takeover_wait = suspect_after;
+/// A peer is assumed to have all nodes' writes up to this long before the last stamp that it acknowledged.
+inline constexpr Ms acknowledgement_margin = unreachable_after;
+
+}  // namespace timing
 
 class Silence {
  public:

@@ -49,6 +49,9 @@ bench_writes = executable('bench-writes', 'writes_main.cpp', dependencies : [lib
 bench_follower = executable('bench-follower', 'follower_main.cpp', dependencies : [lib_dep, threads_dep],
   implicit_include_directories : false, build_by_default : false)
 
+bench_flood = executable('bench-flood', 'flood_main.cpp', dependencies : [lib_dep, threads_dep],
+  implicit_include_directories : false, build_by_default : false)
+
 bench_kept = executable('bench-kept', 'kept_main.cpp', dependencies : [lib_dep, threads_dep],
   implicit_include_directories : false, build_by_default : false)
 
@@ -56,7 +59,7 @@ bench_turns = executable('bench-turns', 'turns_main.cpp', dependencies : [lib_de
   include_directories : root_inc, implicit_include_directories : false, build_by_default : false)
 
 bench_targets = [bench_atomic, bench_follower, bench_kept, bench_local, bench_peer, bench_proxy, bench_turns,
-  bench_writes]
+  bench_flood, bench_writes]
 if cpp.has_header('valgrind/callgrind.h')
   bench_targets += executable('bench-instructions', 'instructions_main.cpp',
     cpp_args : leveldb_dep.found() ? ['-DGEOLRU_HAS_LEVELDB'] : [],

@@ -54,7 +54,7 @@ TEST_CASE_METHOD(Flooded, "traces: evictions leave stubs until young stubs excee
   CHECK_FALSE(has_stub(last_evicted()));
   CHECK(has_trace(last_evicted()));
   CHECK(store.wanted(store.hash(key(last_evicted())), at(now)) == Version{});
-  CHECK(store.stub_pressure().level == StubPressure::Level::waiting);
+  CHECK(store.stub_pressure().level == StubPressure::Level::flooded);
   CHECK(store.check().empty());
 }
 

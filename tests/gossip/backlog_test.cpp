@@ -1,49 +1,13 @@
 // A node keeps the writes that other nodes do not have yet, so that it cannot empty them.
-#include "tests/gossip/helpers.hpp"
+#include "tests/gossip/small_stores.hpp"
 #include "tests/support/catch.hpp"
 
 namespace geolru::gossip {
 namespace {
 
-using Node = Wires::Node;
-
-/// A node with room for 50 stubs.
-Setup small(const std::string& region, std::size_t reserve = std::size_t{1} << 20) {
-  Setup setup = in_region(region);
-  setup.store.stub_slots = 50;
-  setup.store.stub_age_min = 0ms;
-  setup.store.reserve_bytes = reserve;
-  return setup;
-}
-
-struct Cluster {
-  Wires wires;
-  int erased = 0;
-
-  /// Runs the engines, and sweeps the stores as their owners do.
-  void run(Ms span) {
-    for (Ms done{}; done < span; done += 500ms) {
-      wires.run(500ms);
-      for (const auto& node : wires.nodes()) node->store->sweep(10'000, wires.wall(*node));
-    }
-  }
-  /// All in one turn of the loop, as a thread does that is faster than the network.
-  void at_once(Node& node, int count, const std::function<void(int)>& write) {
-    for (int i = 0; i < count; ++i) write(i);
-    wires.act(node, [](Engine& engine, Now now) { engine.wake(now); });
-  }
-  void erase_many(Node& node) {
-    at_once(node, 3'000,
-            [&](int) { node.store->erase("gone" + std::to_string(erased++), wires.wall(node)); });
-  }
-  /// Writes 100 values, more than a small node can confirm in a resync.
-  void write_values(Node& node) {
-    for (int i = 0; i < 100; ++i) wires.set(node, "value" + std::to_string(i), "v");
-    run(1s);
-  }
-  static std::size_t reserve_of(const Node& node) { return node.store->stats().reserve_bytes; }
-  static std::size_t values_of(const Node& node) { return node.store->stats().live; }
-};
+using small_stores::Cluster;
+using small_stores::Node;
+using small_stores::small;
 
 TEST_CASE_METHOD(Cluster, "backlog: a bulk erase does not empty others, whichever node is small",
                  "[backlog]") {
@@ -199,12 +163,13 @@ TEST_CASE_METHOD(Cluster, "backlog: groups that start behind a balancer keep stu
   wires.cut(healthy, second);
   write_values(healthy);
   erase_many(second);
-  run(GENERATE(3s, 20s));  // A group that is linked dials the balancer again after 5 to 15 s.
+  run(GENERATE(3s, 20s, 30s));  // Seed 993600186: a linked group dials again only after 5 to 15 s.
   CHECK(reserve_of(second) != 0);
   wires.heal();
   run(30s);
   CHECK(values_of(healthy) == 100);
   CHECK(healthy.store->stats().stubs == 3'000);
+  run(10s);
   CHECK(reserve_of(second) == 0);
 }
 
@@ -311,6 +276,7 @@ TEST_CASE_METHOD(LongCut, "backlog: a dead neighbour uses at most half of the re
     run(2s);
     CHECK(reserve_of(first) < std::size_t{1} << 19);
   }
+  run(10s);
   CHECK(reserve_of(first) == 0);
   CHECK_FALSE(first.logged("three quarters"));
 }

@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "gossip/liveness/limits.hpp"
+#include "gossip/liveness/silence.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 

@@ -135,7 +135,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("reserve: and the groups behind a balancer", "gossip/replication/streams/backlog.cpp",
      "cluster_age < forming_time", "cluster_age < forming_time * 0"),
     ("reserve: and the seeds that have not answered", "gossip/replication/streams/backlog.cpp",
-     "has_list && !may_hide_nodes", "has_list"),
+     "is_linked && !may_hide_nodes", "is_linked"),
     ("reserve: a crashed neighbour is given up", "gossip/liveness/absences.cpp",
      "2 * linked > neighbours_.size() + 1", "false"),
     ("reserve: an evicted value stays until links have sent it", "crdt/shard/shard.cpp",

@@ -55,7 +55,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("fetch: an ask stays open when its fetch ends by another's answer", "gossip/fetch/fetcher.cpp",
      "  if (found) ++stats_.fetches_found;\n",
      "  if (found) ++stats_.fetches_found;\n"
-     "  for (Link& link : links_) link.activity.on_bytes(link.activity.heard_at());\n"),
+     "  for (Link& link : links_) link.activity.on_bytes(Silence::suspect_at(link) - timing::takeover_wait);\n"),
     ("fetch: a node whose clock is wrong gives nothing", "gossip/replication/replica.hpp",
      "is_quarantined() ? std::nullopt : store_.give(", "store_.give("),
     # The owners of keys in a region.

@@ -148,7 +148,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("resync: GC horizons are taken over", "gossip/replication/repair/resync.cpp",
      "  store_.adopt_gc_horizons(ended.promised.gc_horizons);\n", ""),
     ("resync: it happens at all", "gossip/replication/repair/catch_up_client.cpp",
-     "begin_resync(now, *least, least_behind);", "{}"),
+     "if (least == nullptr ||", "if (true ||"),
     # Audits.
     ("audit: what differs once is looked at again before it is listed",
      "gossip/replication/repair/auditor.cpp",

@@ -195,16 +195,12 @@ void CatchUpClient::request_if_due(Now now) {
       least_behind = behind;
     }
   }
-  if (least != nullptr && !resync_.is_running() &&
-      (ever_caught_up() || !turns_.has_other_source(now, *least)))
-    begin_resync(now, *least, least_behind);
-}
-
-void CatchUpClient::begin_resync(Now now, Link& link, Hlc behind) {
-  if (!resync_.begin(now, link, behind)) return;  // A later round tries again.
-  requests_[link].current.reset();
-  cut_off_.erase(link.peer().origin);
-  request(now, link, Request::resync);
+  if (least == nullptr || resync_.is_running()) return;
+  if (!ever_caught_up() && turns_.has_other_source(now, *least)) return;
+  if (!resync_.begin(now, *least, least_behind)) return;  // A later round tries again.
+  requests_[*least].current.reset();
+  cut_off_.erase(least->peer().origin);
+  request(now, *least, Request::resync);
 }
 
 void CatchUpClient::drop_some_unconfirmed(Now now) {

@@ -121,7 +121,6 @@ class CatchUpClient : Component {
   [[nodiscard]] bool prefers_neighbour(Now now, const Link& link) const;
   void send_request(Now now, Link& link, Request what);
   void keep_catch_up(Now now, Link& link);
-  void begin_resync(Now now, Link& link, Hlc behind);
 
   std::optional<Progress> copying_;
   Digests& digests_;

@@ -8,8 +8,8 @@
 
 #include <map>
 
+#include "gossip/replication/repair/catch_up.hpp"
 #include "gossip/replication/repair/digests.hpp"
-#include "gossip/replication/repair/first_copy.hpp"
 
 namespace geolru::gossip {
 

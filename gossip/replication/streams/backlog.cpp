@@ -13,23 +13,25 @@ constexpr Ms large_value_hold{2'000};
 /// Nodes that start together behind a load balancer form separate groups at first. The groups merge when a node
 /// dials the balancer again and happens to reach another group, so this time allows each node several dials.
 constexpr Ms forming_time = 3 * timing::shared_dial_first;
-/// After a listener's restart, the nodes that only dial are back within this time.
-constexpr Ms redialling_time{10'000};
-constexpr int tables_waiting_max = 32;
+constexpr Ms provisional_for = timing::relink_wait;
+constexpr int tables_max = 32;
+
+/// Returns `stamps`, each limited to its origin's stamp in `limits`, and to `most`.
+std::shared_ptr<const Stamps> limited_to(const Stamps& limits, Stamps stamps, std::optional<Hlc> most = {}) {
+  for (auto& [origin, stamp] : stamps)
+    stamp = std::min({stamp, crdt::find_stamp(limits, origin), most.value_or(stamp)});
+  return std::make_shared<const Stamps>(std::move(stamps));
+}
 
 }  // namespace
 
 Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests& digests,
                  const Sender& sender)
-    : Component{context},
-      cluster_{cluster},
-      digests_{digests},
-      sender_{sender},
-      started_at_{now.steady},
-      has_linked_{options_.seeds.empty()},
-      search_{options_.seeds.empty() ? std::nullopt : std::optional{Search{now.steady, {}}}},
-      streamed_(store_.shard_count()),
-      checkpoint_(store_.shard_count()) {}
+    : Component{context}, cluster_{cluster}, digests_{digests}, sender_{sender}, started_at_{now.steady} {
+  if (!has_linked_) search_ = Search{now.steady, {}};
+  streamed_.resize(store_.shard_count());
+  checkpoint_.resize(store_.shard_count());
+}
 
 // -- Stubs -------------------------------------------------------------------------------------------
 
@@ -38,17 +40,6 @@ Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests
 /// for a node that has lost its last link or seen a whole region leave, since new members may start meanwhile.
 void Backlog::note_strangers(Now now) {
   const bool is_linked = !links_.established().empty();
-  // Nodes that only dial hear of each other through a listener. So after a listener's restart, the members
-  // that its first peers name may not be all. Both sides keep every stub until the others have had time to dial.
-  const Member* const own = cluster_.membership.find(store_.self());
-  // Listeners that have all restarted know no more together than each does alone.
-  const bool is_old = now.steady - started_at_ >= redialling_time;
-  const bool listens = own == nullptr || !own->address.empty();
-  const auto knows_all = [&](const Link& link) {
-    if (link.peer().address.empty()) return is_old;
-    return now.wall - link.peer().began >= redialling_time || (listens && (is_old || options_.seeds.empty()));
-  };
-  awaits_diallers_ = is_linked && !links_.any_established(knows_all);
   has_linked_ = has_linked_ || is_linked;
   std::set<std::string_view> regions;
   for (const auto& [origin, member] : cluster_.membership.all()) {
@@ -67,51 +58,31 @@ void Backlog::note_strangers(Now now) {
     if (regions.contains(member.region)) addresses.insert(member.address);
     cluster_age = std::max(cluster_age, now.wall - member.began);
   }
-  // A peer's own record arrives with its list of members.
-  const bool has_list = links_.any_established(
-      [&](const Link& link) { return cluster_.membership.find(link.peer().origin) != nullptr; });
   const Dialer::Seeds seeds = cluster_.dialer.seeds(addresses);
   if (!has_linked_ && seeds == Dialer::Seeds::silent) search_->began = now.steady;
   const bool is_forming = cluster_age < forming_time || regions.size() < search_->regions;
   const bool may_hide_nodes =
       seeds == Dialer::Seeds::silent || (seeds == Dialer::Seeds::shared && is_forming);
-  if ((has_list && !may_hide_nodes) || now.steady - search_->began >= timing::member_lifetime)
+  if ((is_linked && !may_hide_nodes) || now.steady - search_->began >= timing::member_lifetime)
     search_.reset();
 }
 
 void Backlog::on_link_lost(Now now, const Link& link) {
-  const Member* const member = cluster_.membership.find(link.peer().origin);
-  const bool was_needed = now.steady - link.activity.needed_at() < timing::unneeded_max;
-  if (link.is_near() || !digests_.has_heard(link) || !was_needed || member == nullptr || member->left) return;
-  if (relinking_.size() < limits::catch_ups_kept_max)
-    relinking_[member->origin] = {now.steady, member->region, link.progress.watermarks().sorted()};
+  if (link.is_near() || !digests_.has_heard(link)) return;
+  if (now.steady - link.activity.needed_at() < timing::unneeded_max) unsettled_at_ = now.steady;
+  last_reports_[link.peer().region] = link.progress.watermarks().sorted();
 }
 
 /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
-std::optional<Hlc> Backlog::acknowledged_by_absent(bool counts_dead) const {
-  if (awaits_diallers_) return Hlc{};
-  const std::optional<Hlc> least = cluster_.absences.acknowledged(counts_dead);
+std::optional<Hlc> Backlog::acknowledged_by_absent() const {
+  const std::optional<Hlc> least = cluster_.absences.acknowledged(/*counts_dead=*/false);
   return search_ ? std::min(least.value_or(search_->acknowledged), search_->acknowledged) : least;
 }
 
 /// Returns each origin's lowest watermark among all peers. Asks peers that are below `needed` for all their
 /// watermarks, because a peer's heartbeats acknowledge only the origins that this node streams to it.
-Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc needed) {
-  // A GC horizon above this node's own watermark is adopted by new peers, with which this node then has to
-  // resync. So stubs count as acknowledged above it only while a catch-up is about to raise the watermark,
-  // which it may never do while this node's clock and a peer's are apart.
-  const bool is_catching_up =
-      cluster_.clock_watch.clocks_apart() == 0 && links_.any_established([&](const Link& link) {
-        const WallMs peer_time = link.progress.watermarks().find(link.peer().origin).ms();
-        return link.streams.in() == Link::In::requested && peer_time <= now.wall + store_.options().max_drift;
-      });
-  const auto is_indirect = [&](const auto& row) {
-    return row.first != options_.region && row.second.acknowledged.is_zero();
-  };
-  const auto only_dials = [](const Member* member) { return member->address.empty(); };
-  const bool has_indirect_peer =
-      options_.advertise.empty() && (std::ranges::any_of(cluster_.absences.regions(), is_indirect) ||
-                                     std::ranges::any_of(cluster_.peers.running_members(), only_dials));
+Stamps Backlog::acknowledged_by_all(Hlc needed) {
+  const std::optional<Hlc> by_absent = acknowledged_by_absent();
   const bool has_wrong_clock =
       links_.any_established([](const Link& link) { return link.progress.is_quarantined(); });
   const auto& links = links_.established();
@@ -121,29 +92,19 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
   for (auto& [origin, stamp] : all) {
     if (cluster_.watermarks.is_forgotten(origin)) continue;
     const Hlc watermark = cluster_.watermarks.of(origin);
-    if (!is_catching_up) stamp = watermark;
     // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
-    if (acknowledged_ && !has_wrong_clock && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
+    if (!has_wrong_clock && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
-    // The listener that has acknowledged a write may crash before it has passed the write on.
-    if (has_indirect_peer) stamp = std::min(stamp, Hlc::at(now.wall - timing::acknowledgement_margin));
-    for (const auto& [peer, lost] : relinking_) {
-      if (const Hlc had = crdt::find_stamp(lost.watermarks, origin); !had.is_zero())
-        stamp = std::min(stamp, had);
+    // A region may have lost its last link in a backlog, and so be further behind with some writers.
+    for (const auto& [region, report] : last_reports_) {
+      if (cluster_.absences.regions().at(region).lacks_link())
+        stamp = std::min(stamp, crdt::find_stamp(report, origin));
     }
     for (std::size_t i = 0; i < links.size(); ++i) {
       const Link* const link = links[i].second;
-      // This node may forget a stub once no peer can still hold the value that the stub replaced. A peer
-      // never held values that were replaced before it started, unless it restored a snapshot. So the peer
-      // counts as having acknowledged all writes up to its start (`implied`), even if it has not said so.
-      //
-      // The start time is moved back by a margin, because a new peer copies its first watermarks from another
-      // node, and they lag. If this node forgot writes above them, the peer would have to resync.
-      //
-      // The same limit applies when `origin` is the peer itself. Its writes may arrive here by a faster path
-      // than its watermark. If this node forgot them at once, the peer would seem to have missed them.
-      //
-      // A peer with a wrong clock may have copied values without adopting their watermarks.
+      // A peer never held values that were replaced before it started, so it needs no earlier stubs. The margin
+      // covers the lag of the first watermarks that it copies. But a peer may have restored older values, and one
+      // with a wrong clock may have copied values without adopting their watermarks.
       const Hlc began = digests_.may_be_restored(*link) || link->progress.is_quarantined()
                             ? Hlc{}
                             : Hlc::at(link->peer().began - timing::acknowledgement_margin);
@@ -163,39 +124,37 @@ Stamps Backlog::acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc n
 void Backlog::update_acknowledged(Now now) {
   using Level = crdt::StubPressure::Level;
   note_strangers(now);
-  std::erase_if(relinking_, [&](const auto& row) {
-    const auto region = cluster_.absences.regions().find(row.second.region);
-    const bool is_cut_off = region != cluster_.absences.regions().end() && region->second.lacks_link();
-    return links_.with(row.first) != nullptr ||
-           (!is_cut_off && now.steady - row.second.at >= timing::relink_wait);
-  });
-  const std::optional<Hlc> by_absent = acknowledged_by_absent();
+  std::erase_if(last_reports_,
+                [&](const auto& row) { return !cluster_.absences.regions().contains(row.first); });
   const crdt::StubPressure pressure = store_.stub_pressure();
-  // The rules for keys need their tombstones even if memory is short, so acknowledgements count only later.
-  const Ms delay = store_.options().key_rules.memory();
-  const bool is_due =
-      pressure.level == Level::waiting ||
-      (pressure.level == Level::high && now.steady - acknowledged_at_ >= timing::store_update_interval);
-  if (!by_absent && links_.established().empty()) {
-    acknowledged_.reset();
-    waiting_.clear();
-  } else if (is_due && now.steady - acknowledged_at_ >= delay / tables_waiting_max) {
-    // `needed` is the middle of the period for which the store has all stubs. Peers that have acknowledged
-    // less are asked for their watermarks now, so that they answer before the store has to drop stubs.
-    const WallMs oldest = pressure.horizon.ms();
-    const Hlc needed = Hlc::at(oldest + (store_.clock().now(now.wall) - oldest) / 2);
-    waiting_.emplace_back(now.steady,
-                          std::make_shared<const Stamps>(acknowledged_by_all(now, by_absent, needed)));
+  // In a flood, the delay would turn half of the capacity into stubs. A member that any peer can dial overlooks
+  // none of them once its links have settled, so it does without the delay then.
+  const bool is_hurried = pressure.level == Level::flooded && !options_.advertise.empty() &&
+                          now.steady - unsettled_at_ >= provisional_for;
+  // This limit ends without a delay, since a dead neighbour may use only half of the reserve.
+  const std::optional<Hlc> by_any_absent = cluster_.absences.acknowledged(/*counts_dead=*/true);
+  if (is_hurried && links_.established().empty() && !by_any_absent && !search_)
+    return store_.keep_unacknowledged(nullptr);
+  // A table takes origins × links steps to compute, so it is built only when memory for stubs runs short.
+  const bool is_due = now.steady - acknowledged_at_ >= timing::store_update_interval;
+  if (pressure.level >= (is_due ? Level::high : Level::waiting)) {
     acknowledged_at_ = now.steady;
+    // Peers that have acknowledged less than half of the period for which the store has all stubs are asked for
+    // their watermarks now, so that they answer before the store has to drop stubs.
+    const WallMs oldest = pressure.horizon.ms();
+    const Table latest = std::make_shared<Stamps>(
+        acknowledged_by_all(Hlc::at(oldest + (store_.clock().now(now.wall) - oldest) / 2)));
+    const Ms delay = std::max(provisional_for, store_.options().key_rules.memory());
+    if (now.steady - tables_.back().first >= delay / tables_max) tables_.emplace_back(now.steady, *latest);
+    while (tables_.size() > 1 && now.steady - tables_[1].first >= delay) tables_.pop_front();
+    const Table lasting = limited_to(tables_.front().second, *latest);
+    // The rules for keys need their tombstones even if memory is short.
+    provisional_ = store_.options().key_rules.empty() ? latest : lasting;
+    // New peers would adopt a GC horizon above this node's own watermark, and this node would resync with them.
+    acknowledged_ =
+        limited_to(cluster_.watermarks.all(), is_hurried ? *provisional_ : *lasting, by_any_absent);
   }
-  for (; !waiting_.empty() && waiting_.front().first + delay <= now.steady; waiting_.pop_front())
-    acknowledged_ = waiting_.front().second;
-  if (!acknowledged_ && (by_absent || !links_.established().empty())) {
-    // Start with an empty table, which only makes the store keep more stubs. The real table takes origins ×
-    // links steps to compute, so it is built only when memory for stubs runs short.
-    acknowledged_ = std::make_shared<const Stamps>();
-  }
-  store_.keep_unacknowledged(acknowledged_);
+  store_.keep_unacknowledged(acknowledged_, provisional_);
 }
 
 // -- Values ------------------------------------------------------------------------------------------

@@ -2,11 +2,13 @@
 // short. Not thread-safe: the engine serialises all calls.
 //
 // Forgetting a stub before a peer has it makes that peer drop its older values. So the store waits for:
-//   - every linked peer, according to the watermarks that the peer has reported. A lost link to another region
-//     counts for 10 s more, and while that region has no other, since its peer may be behind with some writers;
+//   - every linked peer, according to the watermarks that the peer has reported;
 //   - the neighbours and regions without a link, for as long as Absences says;
-//   - the nodes behind the seeds, until a peer has sent its members and each seed has answered or is a member,
+//   - the nodes behind the seeds, until this node has a link and each seed has answered or is a member,
 //     and at most for a membership record's lifetime, unless this node has never reached anybody.
+//
+// That list misses a peer for a moment whenever a link, a relay or a listener is replaced. So an acknowledgement is
+// provisional for 10 s, in which such a peer gets its writes or appears in the list.
 #pragma once
 
 #include <deque>
@@ -30,9 +32,7 @@ class Backlog : Component {
   /// Called when a link closes.
   void on_link_lost(Now now, const Link& link);
   /// Returns true if the whole reserve may fill with stubs for a peer that has no link.
-  [[nodiscard]] bool is_peer_absent() const {
-    return acknowledged_by_absent(/*counts_dead=*/false).has_value();
-  }
+  [[nodiscard]] bool is_peer_absent() const { return acknowledged_by_absent().has_value(); }
   /// Tells the store which changes all links have sent. Called every round, and when links or roles change.
   void update_streamed(Now now);
   /// Called after links have sent changes. Frees the evicted values that were kept only to be sent.
@@ -41,11 +41,7 @@ class Backlog : Component {
   }
 
  private:
-  struct LostLink {
-    SteadyMs at;
-    std::string region;
-    Stamps watermarks;  // As last reported by the peer.
-  };
+  using Table = std::shared_ptr<const Stamps>;
 
   /// A time in which members may run that this node has not heard of.
   struct Search {
@@ -55,25 +51,24 @@ class Backlog : Component {
   };
 
   void note_strangers(Now now);
-  [[nodiscard]] std::optional<Hlc> acknowledged_by_absent(bool counts_dead = true) const;
-  [[nodiscard]] Stamps acknowledged_by_all(Now now, std::optional<Hlc> by_absent, Hlc needed);
+  [[nodiscard]] std::optional<Hlc> acknowledged_by_absent() const;
+  [[nodiscard]] Stamps acknowledged_by_all(Hlc needed);
 
   const ClusterState& cluster_;
   Digests& digests_;
   const Sender& sender_;
 
-  SteadyMs started_at_;
-  bool has_linked_;                // True from the start if there are no seeds.
+  const SteadyMs started_at_;
+  bool has_linked_ = options_.seeds.empty();
   std::size_t regions_known_ = 0;  // The regions with a member that has not left. Zero without a link.
-  bool awaits_diallers_ = false;
   std::optional<Search> search_;
-  std::map<Origin, LostLink> relinking_;
-  std::shared_ptr<const Stamps> acknowledged_;  // The argument of the last Store::keep_unacknowledged().
+  std::map<std::string, Stamps> last_reports_;  // By region, the watermarks on the last link that was lost.
+  SteadyMs unsettled_at_ = started_at_;  // The start, or the last loss of a needed link to another region.
+  std::deque<std::pair<SteadyMs, Stamps>> tables_{1};  // Past acknowledgements. Only the first has waited.
+  Table acknowledged_ = std::make_shared<Stamps>(), provisional_;  // For Store::keep_unacknowledged().
   SteadyMs acknowledged_at_{};
-  std::deque<std::pair<SteadyMs, std::shared_ptr<const Stamps>>>
-      waiting_;  // Its successors, with their times.
 
-  std::vector<crdt::Streamed> streamed_;   // The argument of the last Store::keep_unsent(), by shard.
+  std::vector<crdt::Streamed> streamed_;   // For Store::keep_unsent(), by shard.
   std::vector<std::uint64_t> checkpoint_;  // How far all links had sent each ring at `checkpoint_at_`.
   SteadyMs checkpoint_at_{};
 };

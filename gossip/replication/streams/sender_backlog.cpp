@@ -1,5 +1,4 @@
 // gossip/replication/streams/sender_backlog.cpp – keeps a backlog for another region from being sent twice.
-#include <utility>
 
 #include "gossip/replication/streams/sender.hpp"
 
