@@ -37,9 +37,9 @@ TEST_CASE("slow link: the erases of a writer that restarts during the backlog do
       {.seed = GENERATE(0U, 1U, 2U), .fault = deploy, .lasts = 30s, .restarts_late = true}, nullptr));
 }
 
-TEST_CASE("slow link: an erase that has left the proxy's ring comes with the value that replaced it",
+TEST_CASE("slow link: an erase that only its crashed writer knew comes with the value that replaced it",
           "[sim][campaign]") {
-  CHECK_NOTHROW(check_slow_link(SlowLink::draw(341546104), nullptr));
+  CHECK_NOTHROW(check_slow_link(SlowLink::draw(GENERATE(341546104U, 9500470U)), nullptr));
 }
 
 TEST_CASE("slow link: a relay that is frozen or reads slowly does not hold its region back", "[sim]") {

@@ -92,9 +92,11 @@ class SlowLinkCheck final : Watcher {
     const NodeId node = member_of(0);
     const bool erases = random_.chance(500);
     if (erases) world_.erase(node, key);
+    const Version erase = world_.version_at(node, world_.hash(key));
     if (erases && !random_.chance(500)) return;
     const std::size_t bytes = random_.pick({100U, 1'000U});
-    if (erases && bytes > crdt::Lane::early_value_bytes_max) unseen_erases_.insert(last_erase_);
+    if (erases && bytes > crdt::Lane::early_value_bytes_max && world_.now() < unsent_until_)
+      unseen_erases_.insert(erase);
     write(node, key, bytes);
   }
 
@@ -121,15 +123,13 @@ class SlowLinkCheck final : Watcher {
 
   void wrote(NodeId node, const Write& write) override {
     if (world_.region(node) != 0) return;
-    // A rule for keys backdates the write, so the store knows its version best.
-    Write& made = writes_[write.stamp.origin].emplace_back(write);
-    made.as_of = world_.version_at(node, write.hash).as_of;
-    made.made_at = world_.now();
-    if (write.deleted) last_erase_ = write.stamp;
-    if (write.deleted && must_erases_overtake_) erases_.push_back(made);
+    writes_[write.stamp.origin].push_back(write);
+    if (write.deleted && must_erases_overtake_) erases_.push_back(write);
   }
   void delivering(NodeId to, NodeId from, const gossip::Received* message, const Frame&) override {
-    if (message == nullptr || world_.region(from) != 0 || world_.region(to) != 1) return;
+    if (message == nullptr) return;
+    for (const crdt::Incoming& record : records_of(*message)) unseen_erases_.erase(record.meta.version());
+    if (world_.region(from) != 0 || world_.region(to) != 1) return;
     for (const crdt::Incoming& record : records_of(*message)) crossed_ += record.value.size();
     if (const auto* chunk = std::get_if<gossip::ReceivedChunk>(message)) crossed_ += chunk->bytes.size();
   }
@@ -171,6 +171,7 @@ class SlowLinkCheck final : Watcher {
     erases_.clear();
     const bool must_overtake = std::exchange(must_erases_overtake_, false);
     world_.cut_off(1);
+    unsent_until_ = world_.now() + shape_.lasts + redial_time;
     use_for(shape_.lasts / 2);
     if (shape_.fault == SlowLink::Fault::deploy && !shape_.restarts_late) restart_writer();
     use_for(shape_.lasts / 2);
@@ -189,7 +190,7 @@ class SlowLinkCheck final : Watcher {
     // No watermark covers the writes of the last moment, which anti-entropy brings after the backlog.
     world_.events().after(2 * redial_time + 4s, [=, this, covered = world_.now() - 500ms] {
       for (const Write& write : writes_[ended]) {
-        if (write.deleted && write.made_at < covered && !unseen_erases_.contains(write.stamp))
+        if (write.deleted && write.made_at < covered && !unseen_erases_.contains(write.version()))
           check_arrival(write, "of a writer that has ended has not arrived after 14 s");
       }
     });
@@ -320,9 +321,10 @@ class SlowLinkCheck final : Watcher {
   std::map<Origin, std::vector<Write>> writes_;
   std::map<std::pair<NodeId, Origin>, std::size_t> covered_;  // Number of `writes_` that a watermark covers.
   std::deque<Write> erases_;                                  // The erases that are being timed.
-  // Erases that a bulk value replaced at once. No stub records them, and a proxy's ring may have lost them.
-  std::set<Stamp> unseen_erases_;
-  Stamp last_erase_;
+  // Erases that were made without a link to the other region, and that a bulk value replaced before any neighbour
+  // had them. Only their writer knows of them, so after its crash they arrive with that value.
+  std::set<Version> unseen_erases_;
+  Us unsent_until_{};  // The end of the time without a link.
   std::optional<NodeId> thin_;
   bool must_erases_overtake_ = true, has_sessions_ = true;
   std::size_t steps_ = 0, budget_ = 0, written_ = 0, crossed_ = 0;

@@ -278,8 +278,8 @@ class UnfitCheck {
     add(node, key, [=, this](const gossip::Decision& decision) {
       ++checked_;
       // A warm member that has forgotten a key's stub waits only `fetch_timeout` for answers behind its narrow intake.
-      const bool may_time_out =
-          faults_.capacities[0].stubs < stored_sessions && impaired_.contains(node) && health_of(node).warm;
+      const bool may_time_out = faults_.capacities[0].stubs < stored_sessions &&
+                                world_.network().has_narrow_intake(node) && health_of(node).warm;
       if (decision.outcome == crdt::Outcome::written && !may_time_out)
         callers_.fail("Knows", node, key + " is granted again");
     });

@@ -283,7 +283,15 @@ void World::note_write(NodeId id, Write write, const crdt::Written& written) {
 Stamp World::set(NodeId id, const std::string& key, Ms ttl, std::size_t bytes, const std::string& text) {
   const std::uint64_t write = ++last_write_;
   const auto written = store(id).set(key, value(write, bytes, text), ttl, wall(id));
-  note_write(id, {.key = key, .hash = hash(key), .ttl = ttl, .id = write}, written);
+  // A rule for keys may have backdated, shortened or dropped the set.
+  note_write(id,
+             {.key = key,
+              .hash = hash(key),
+              .as_of = written.as_of,
+              .ttl = written.expires - written.as_of.ms(),
+              .deleted = written.is_erase,
+              .id = write},
+             written);
   return written.stamp;
 }
 
