@@ -92,6 +92,7 @@ struct Arguments {
   std::int64_t load_ms = 0;
   unsigned jobs = std::max(1u, std::thread::hardware_concurrency());
   bool prints_hashes = false;
+  bool is_quick = false;
   bool json = false;
   bool shrink = false;
 };
@@ -196,8 +197,10 @@ int run_story(Arguments& arguments) {
   return run_plan(arguments);
 }
 
-void print_problem(const Outcome& outcome) {
-  std::cout << "seed " << outcome.seed << ' ' << outcome.problem << '\n';
+/// A problem ends with the command that replays it.
+void print_problem(const Outcome& outcome, const Arguments& arguments) {
+  std::cout << "seed " << outcome.seed << ' ' << outcome.problem << (arguments.is_quick ? " --quick\n" : "\n")
+            << std::flush;
 }
 
 int run_shrink(const Faults& faults) {
@@ -232,7 +235,7 @@ int run_shrink(const Faults& faults) {
 
 int run_replay(const Arguments& arguments) {
   const std::uint64_t seed = arguments.plan.seed;
-  Faults faults = Faults::swarm(seed);
+  Faults faults = arguments.is_quick ? Faults::quick(seed) : Faults::swarm(seed);
   turn(faults, arguments.changes);
   if (arguments.shrink) return run_shrink(faults);
   Records records{arguments};
@@ -250,7 +253,7 @@ int run_replay(const Arguments& arguments) {
   std::cout << "seed " << seed << ": " << faults.describe() << '\n';
   for (const auto& [name, count] : outcome.tally) std::cout << "  " << name << ": " << count << '\n';
   std::cout << "transcript hash " << outcome.transcript << '\n';
-  if (!outcome.ok) print_problem(outcome);
+  if (!outcome.ok) print_problem(outcome, arguments);
   return outcome.ok ? 0 : 1;
 }
 
@@ -260,16 +263,20 @@ int run_seeds(const Arguments& arguments) {
     throw std::invalid_argument("--seeds " + arguments.seeds + ": the last is below the first");
   const double all = static_cast<double>(last - first + 1);
   std::uint64_t done = 0, failed = 0;
-  Tally sum;
-  run_swarm(first, last, arguments.jobs, {}, [&, total = all](const Outcome& outcome) {
+  Tally sum, seeds;
+  const SeedOptions options{.draw = arguments.is_quick ? Faults::quick : Faults::swarm};
+  run_swarm(first, last, arguments.jobs, options, [&, total = all](const Outcome& outcome) {
     ++done;
     if (arguments.prints_hashes)
       std::cout << "seed " << outcome.seed << " transcript hash " << outcome.transcript << '\n';
     if (!outcome.ok) {
       ++failed;
-      print_problem(outcome);
+      print_problem(outcome, arguments);
     }
     add(sum, outcome.tally);
+    Tally any = outcome.tally;
+    for (auto& [name, count] : any) count = count != 0 ? 1 : 0;
+    add(seeds, any);
     show_progress(static_cast<double>(done) / total);
   });
   std::cout << "\nexercised:\n";
@@ -278,6 +285,11 @@ int run_seeds(const Arguments& arguments) {
     // Only hostile bytes or another cluster cause the first two. The third is a weakness, and no rule.
     const bool is_rule = name != "rejected frames" && name != "refused handshakes" && name != kept_flapping;
     if (count == 0 && is_rule) std::cout << "NOT EXERCISED by any seed: " << name << '\n';
+  }
+  std::cout << "\nseeds that checked each promise:\n";
+  for (const auto& [name, count] : seeds) {
+    if (name.find(" checked") != name.npos || name.find(" timed on") != name.npos)
+      std::cout << "  " << name << ": " << count << " (" << 100 * count / done << " %)\n";
   }
   std::cout << done << " seeds run, " << failed << " failed\n";
   return failed == 0 ? 0 : 1;
@@ -385,6 +397,8 @@ int run(int argc, char** argv) {
   auto* shrinks = app.add_flag("--shrink", arguments.shrink,
                                "Reduce a seed that fails to fewer nodes, steps and faults, and print how to "
                                "replay that");
+  app.add_flag("--quick", arguments.is_quick,
+               "Give a seed of the swarm at most four members, and no scripts");
   bool list = false;
   auto* list_regions = app.add_flag("--list-regions", list, "Print the regions whose distances are known");
   add_plan_options(app, arguments);
@@ -424,7 +438,7 @@ int run(int argc, char** argv) {
   const bool planned = std::any_of(options.begin(), options.end(), [&](const CLI::Option* option) {
     return option->count() > 0 && option != seed && option != trace_out && option != html &&
            option != list_regions && option != changes && option != shrinks && !option->check_lname("json") &&
-           !option->check_lname("help");
+           !option->check_lname("quick") && !option->check_lname("help");
   });
   return seed->count() > 0 && !planned ? run_replay(arguments) : run_plan(arguments);
 }

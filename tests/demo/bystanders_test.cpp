@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 sim::Faults fleet_with_bystanders() {
   sim::Faults faults = sim::Faults::none(5);
-  faults.nodes = 2;
+  faults.nodes = faults.snapshots = 2;
   faults.followers = 2;
   faults.bystanders = 8;
   faults.reserve_bytes = std::size_t{1} << 20;
@@ -47,16 +47,43 @@ struct RepetitionLoser final : sim::Watcher {
 
 }  // namespace
 
-TEST_CASE_METHOD(Watched, "bystanders: a key is lost if all holders drop it without a reason", "[sim]") {
+TEST_CASE_METHOD(Watched, "bystanders: no holder may drop a key without a reason", "[sim]") {
   world.store(0).lose(world.hash("kept"));
-  pass(300ms);
-  SECTION("also if the last holder crashes") {
-    CHECK_THROWS_WITH(world.crash(1), ContainsSubstring("Bystander"));
+  CHECK_THROWS_WITH(pass(300ms), ContainsSubstring("Bystander: a member has dropped"));
+}
+
+TEST_CASE_METHOD(Watched, "bystanders: a restored value may go only for a documented reason", "[sim]") {
+  world.crash(1);
+  world.leave(0);
+  pass(2s);
+  const std::string reason = GENERATE("disk", "age", "unconfirmed", "none");
+  if (reason == "disk") world.lose_snapshot(0);
+  if (reason == "age") pass(41s);
+  world.start(0);
+  if (reason == "none") {
+    world.store(0).lose(world.hash("kept"));
+    CHECK_THROWS_WITH(pass(2s), ContainsSubstring("Bystander: a member has dropped"));
   }
-  SECTION("or drops it too") {
-    world.store(1).lose(world.hash("kept"));
-    CHECK_THROWS_WITH(pass(300ms), ContainsSubstring("Bystander: no member holds"));
-  }
+  if (reason == "unconfirmed") pass(45s);
+  CHECK(count(Bystanders::snapshot_lost) == (reason == "none" ? 0 : 1));
+}
+
+// Seed 509887915. All stubs of one millisecond are forgotten together, which repays the whole loan.
+TEST_CASE("bystanders: a reserve that fills and empties within one write excuses its resync", "[sim]") {
+  sim::Faults faults = fleet_with_bystanders();
+  faults.followers = 0;
+  faults.capacities = {{}, {.entries = 1, .stubs = 0}};
+  const bool overflows = GENERATE(false, true);
+  faults.reserve_bytes = overflows ? 2'000 : 20'000;
+  sim::Cluster cluster{faults};
+  sim::World& world = cluster.world();
+  world.pass(3s);
+  cluster.bystanders().confirm(0, "kept", world.set(0, "kept", 60s));
+  world.pass(20s);
+  for (int i = 0; i < 100; ++i) world.set(1, std::to_string(i), 60s);
+  world.pass(10s);
+  CHECK(world.look_up(0, "kept").has_value() == !overflows);
+  CHECK(cluster.bystanders().counts()[Bystanders::resynced] == (overflows ? 1 : 0));
 }
 
 TEST_CASE_METHOD(Watched, "bystanders: only the crash of the last holder is an excuse", "[sim]") {

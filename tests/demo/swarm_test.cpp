@@ -30,7 +30,7 @@ Faults swarm_for(std::uint64_t seed, Us time) {
 
 /// Returns a seed's cluster of members alone. The seeds that the tests below name showed their faults in that.
 Faults members_of(std::uint64_t seed) {
-  Faults faults = Faults::swarm(seed);
+  Faults faults = Faults::drawn(seed);
   turn(faults, "followers=0,bystanders=0,zones=0,deploys=0");
   return faults;
 }
@@ -73,13 +73,13 @@ TEST_CASE("swarm: seeds that once showed a fault beside bystanders, zones or dep
                3169479456ull,  // A node that had just restarted empty forgot an orphan write.
                1007609598ull,  // A new listener forgot stubs before the second node that only dials had come.
                1007609551ull);  // A member that its lease's owner could not hear loaded by itself, as it may.
-  const Outcome outcome = run(Faults::swarm(seed));
+  const Outcome outcome = run(Faults::drawn(seed));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim][campaign]") {
-  Faults faults = Faults::swarm(172);
+  Faults faults = Faults::drawn(172);
   turn(faults, "zones=0,deploys=0");
   const Outcome outcome = run(faults);
   INFO(outcome.problem);
@@ -87,7 +87,7 @@ TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim][
 }
 
 TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim][campaign]") {
-  const Outcome outcome = run(Faults::swarm(
+  const Outcome outcome = run(Faults::drawn(
       GENERATE(396576490ULL,     // The link that carries the detour is reset.
                437439677ULL,     // Each push takes longer than its link lasts.
                396576717ULL,     // Two regions only dial, so their detour lasts.
@@ -98,7 +98,7 @@ TEST_CASE("swarm: a detour costs neither confirmed values nor audits", "[sim][ca
 
 TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim][campaign]") {
   const Outcome outcome = run(
-      Faults::swarm(GENERATE(933305287ULL,     // A whole region leaves, and starts again behind a cut.
+      Faults::drawn(GENERATE(933305287ULL,     // A whole region leaves, and starts again behind a cut.
                              933549686ULL,     // The relay between two nodes that only dial crashes.
                              437439100ULL,     // All listeners restart before a node that only dials is back.
                              933549479ULL,     // A new member has a slow clock.
@@ -110,61 +110,61 @@ TEST_CASE("swarm: stubs go neither too soon nor too late", "[sim][campaign]") {
 
 TEST_CASE("swarm: a load behind a faster clock's erase hides a confirmed erase only briefly",
           "[sim][campaign]") {
-  const Outcome outcome = run(Faults::swarm(GENERATE(769309231ULL, 933304788ULL)));
+  const Outcome outcome = run(Faults::drawn(GENERATE(769309231ULL, 933304788ULL)));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a member forgets nothing above its watermarks for a catch-up that its clock refuses",
           "[sim]") {
-  const Outcome outcome = run(Faults::swarm(813781968));
+  const Outcome outcome = run(Faults::drawn(813781968));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a full neighbour declines the idle values that a draining node's snapshot keeps",
           "[sim][campaign]") {
-  const Outcome outcome = run(Faults::swarm(341545987));
+  const Outcome outcome = run(Faults::drawn(341545987));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a former relay passes on no watermark of a writer that now streams to everyone",
           "[sim][campaign]") {
-  const Outcome outcome = run(Faults::swarm(224716609));
+  const Outcome outcome = run(Faults::drawn(224716609));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a follower that is frozen before its first link does not date its sets later",
           "[sim][campaign]") {
-  const Outcome outcome = run(Faults::swarm(224716118));
+  const Outcome outcome = run(Faults::drawn(224716118));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a member that was stopped during a cut delivers its unsent values from its snapshot",
           "[sim][campaign]") {
-  const Outcome outcome = run(Faults::swarm(224716523));
+  const Outcome outcome = run(Faults::drawn(224716523));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a confirmation reports a joiner that is cut off, because it admits itself",
           "[sim][campaign]") {
-  const Outcome outcome = run(Faults::swarm(GENERATE(646965830ULL, 646966641ULL)));
+  const Outcome outcome = run(Faults::drawn(GENERATE(646965830ULL, 646966641ULL)));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a snapshot awaits a peer whose clock was too far ahead for a membership record", "[sim]") {
-  const Outcome outcome = run(Faults::swarm(437439227));
+  const Outcome outcome = run(Faults::drawn(437439227));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a watermark from the far future does not delay later writes", "[sim]") {
-  const Outcome outcome = run(Faults::swarm(933304476));
+  const Outcome outcome = run(Faults::drawn(933304476));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }

@@ -60,7 +60,7 @@ void Bystanders::run() {
 void Bystanders::use() {
   timers_.after(Us{random_.between(1, 500'000)}, [this] { use(); });
   const NodeId node = random_.below(world_.size());
-  const std::string key = Faults::bystander_key(random_.below(faults_.bystanders));
+  const std::string key = faults_.bystander_key(random_.below(faults_.bystanders));
   if (!callers_.may_call(node)) return;
   if (watches_.contains(world_.hash(key))) return static_cast<void>(world_.get(node, key));
   confirm(node, key, world_.set(node, key, world_.spec(node).store.max_ttl));
@@ -85,7 +85,11 @@ bool Bystanders::is_heard_of(Origin member) const {
 
 void Bystanders::watch(KeyHash hash, const Stamp& stamp) {
   const History& history = checker_.history();
-  const Write& set = *history.find(hash, {stamp.hlc, stamp.origin});
+  const Write* made = history.find(hash, {stamp.hlc, stamp.origin});
+  // A rule for keys may have backdated the set.
+  if (made == nullptr) made = history.newest(hash, [&](const Write& each) { return each.stamp == stamp; });
+  if (made == nullptr) return;
+  const Write& set = *made;
   const auto is_later = [&](const Write& other) { return beats(other, set); };
   for (const KeyHash other : hashes_that_end(set)) {
     if (history.newest(other, is_later) != nullptr || history.any_lost(other, is_later)) return;
@@ -155,7 +159,7 @@ Bystanders::View Bystanders::view_of(NodeId node) const {
 /// Looks in the very step of each event that may excuse a loss, so that the event excuses no later loss.
 void Bystanders::stepped(NodeId node) {
   if (faults_.bystanders == 0) return;
-  note_forgetting(node);  // A burst can overflow the reserve, which is then repaid within one round trip.
+  note_forgetting(node);
   const View &before = views_[node], now = view_of(node);
   if (now.looked_at - before.looked_at >= bystanders_looked_at_every ||
       now.dropped_by_resync != before.dropped_by_resync ||
@@ -163,14 +167,10 @@ void Bystanders::stepped(NodeId node) {
     look(node);
 }
 
-/// Notes whether a member has forgotten stubs with a full reserve.
+/// A burst can fill the reserve and empty it within one step, so the reserve's size would not show an overflow.
 void Bystanders::note_forgetting(NodeId node) {
-  // A store borrows from its reserve in steps, and repays a part whenever it forgets stubs.
-  constexpr std::size_t loan_bytes = 256;
-  const crdt::StoreStats stats = world_.store(node).stats();
-  const bool has_forgotten = std::exchange(stubs_dropped_[node], stats.stubs_dropped) != stats.stubs_dropped;
-  if (has_forgotten && stats.reserve_bytes + loan_bytes >= faults_.reserve_bytes * 3 / 4)
-    reserve_full_at_ = world_.now();
+  const std::size_t refused = world_.store(node).stats().loans_refused;
+  if (std::exchange(loans_refused_[node], refused) != refused) reserve_full_at_ = world_.now();
 }
 
 void Bystanders::look(NodeId node) {
@@ -187,13 +187,13 @@ void Bystanders::look(NodeId node) {
 
 /// Returns whether the member is a holder now.
 bool Bystanders::note_holder(NodeId node, Watch& watch) {
-  if (!world_.up(node) || !faults_.has_room(world_.spec(node).store)) return false;
+  const crdt::StoreOptions& store = world_.spec(node).store;
+  if (!world_.up(node) || !(faults_.has_room(store) || store.key_rules.keeps(watch.set.key))) return false;
   const auto held = world_.store(node).peek(watch.set.hash);
   if (!held || !held->block || held->meta.version() != watch.set.version()) return false;
   const bool is_withheld = held->meta.as_of <= world_.engine(node).withheld_up_to();
   if (!is_withheld && !world_.store(node).serves(*held, world_.wall(node))) return false;
   watch.holders[node] = is_withheld;
-  watch.unexcused.erase(node);
   if (!std::exchange(watch.was_held, true)) ++held_;
   return true;
 }
@@ -213,7 +213,8 @@ std::optional<Bystanders::Fate> Bystanders::reason_for_loss(NodeId node, const W
     const Ms error = std::chrono::abs(world_.wall_error(node));
     if (error > faults_.max_drift && followers_.were_clocks_wrong()) return wrong_clock;
   }
-  if (watch.holders.at(node)) return snapshot_lost;
+  if (watch.holders.at(node) && world_.now() - started_at_.at(node) + 1ms >= world_.snapshot_max_age())
+    return snapshot_lost;
   return std::nullopt;
 }
 
@@ -222,18 +223,15 @@ bool Bystanders::lose_holder(NodeId node, Watch& watch, std::optional<Fate> reas
   watch.holders.erase(node);
   if (!reason) {
     const bool is_resync = view_of(node).dropped_by_resync != views_.at(node).dropped_by_resync;
-    watch.unexcused[node] = "dropped it at " + std::to_string(world_.now().count() / 1'000) + " ms" +
-                            (is_resync ? " in a resync, although no reserve was full" : "") + ", and had " +
-                            checker_.describe(node, watch.set.hash);
+    checker_.fail("Bystander: a member has dropped a key", node,
+                  bystander_name(watch.set) + " was dropped" +
+                      (is_resync ? " in a resync, although no reserve was full" : "") + ". This node has " +
+                      checker_.describe(node, watch.set.hash));
   }
   for (NodeId other = 0; other < world_.size() && watch.holders.empty(); ++other) {
     if (other != node) static_cast<void>(note_holder(other, watch));
   }
-  if (!watch.holders.empty()) return false;
-  if (watch.unexcused.empty() || reason == expired) return end(*reason);
-  const auto& [culprit, what] = *watch.unexcused.begin();
-  checker_.fail("Bystander: no member holds a key any more", culprit,
-                bystander_name(watch.set) + " is lost. This node " + what);
+  return watch.holders.empty() && end(*reason);
 }
 
 /// A holder that has saved a snapshot stays a holder while it is down.
@@ -241,15 +239,26 @@ void Bystanders::crashing(NodeId node) {
   if (faults_.bystanders == 0) return;
   look(node);
   if (world_.has_snapshot(node)) return;
+  has_run_vanished_ = true;
   end_if([&](Watch& watch) { return watch.holders.contains(node) && lose_holder(node, watch, crashed); });
 }
 
+void Bystanders::saved(NodeId node, const gossip::SavedState& state) {
+  loadable_[node] = {state.closed.ms() - faults_.max_drift, world_.wall(node) + world_.snapshot_max_age()};
+}
+
+void Bystanders::lost_snapshot(NodeId node) { loadable_[node] = {}; }
+
 void Bystanders::started(NodeId node) {
   views_[node] = view_of(node);
-  stubs_dropped_[node] = 0;
+  loans_refused_[node] = 0;
+  started_at_[node] = world_.now();
+  const auto [from, until] = loadable_[node];
+  const bool must_load = from <= world_.wall(node) && world_.wall(node) <= until;
+  has_run_vanished_ = has_run_vanished_ || (!must_load && world_.incarnations(node) > 1);
   end_if([&](Watch& watch) {
     if (!watch.holders.contains(node) || note_holder(node, watch)) return false;
-    return lose_holder(node, watch, world_.was_restored(node) ? reason_for_loss(node, watch) : snapshot_lost);
+    return lose_holder(node, watch, must_load ? reason_for_loss(node, watch) : snapshot_lost);
   });
 }
 
@@ -264,6 +273,10 @@ void Bystanders::check_end() {
   for (NodeId node = 0; node < world_.size() && !watches_.empty(); ++node) look(node);
   end_if([&](const Watch& watch) {
     const bool is_served = std::ranges::any_of(watch.holders, [](const auto& each) { return !each.second; });
+    if (!is_served && watch.was_held && !has_run_vanished_ && world_.total_stats().lives_from_nothing == 0 &&
+        faults_.protocol_5 == 0)
+      checker_.fail("Bystander: a snapshot stays unconfirmed", watch.holders.begin()->first,
+                    bystander_name(watch.set) + " is withheld, although all members are back");
     return end(is_served ? survived : watch.was_held ? snapshot_lost : untouched);
   });
 }

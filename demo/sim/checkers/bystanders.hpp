@@ -6,8 +6,8 @@
 //
 //   A newer record   Every newer record of the key, of its tag or of the clear must stand for a call that may
 //                    beat the set. This holds on nodes of any size.
-//   No holder        A holder is a member that has the value and room for all keys, so eviction excuses
-//                    nothing. When the last holder has lost the value, each of them needs a reason.
+//   A dropped copy   A holder is a member that has the value, and room for all keys unless the key is kept. So
+//                    eviction excuses nothing, and every holder that loses the value needs a reason.
 #pragma once
 
 #include <array>
@@ -31,7 +31,7 @@ class Bystanders final : public RuleChecker {
     erased,     ///< A call has erased the key or its tag, or cleared the cache.
     crashed,    ///< The last holder has stopped without a snapshot.
     resynced,   ///< The last holder has dropped it in a resync, and a reserve has been full since the set.
-    snapshot_lost,   ///< The last holder's snapshot was lost, too old or never confirmed.
+    snapshot_lost,   ///< The last holder's disk has failed, or its snapshot was too old or never confirmed.
     delayed_erase,   ///< A follower has repeated an unanswered erase of the key or its tag, or such a clear.
     delayed_stub,    ///< A follower has repeated a concurrent unanswered set, which has become a stub.
     older_protocol,  ///< A follower that wrote the key has repeated it as an erase on a member of protocol 8.
@@ -63,7 +63,6 @@ class Bystanders final : public RuleChecker {
     Write set;
     std::map<NodeId, bool> holders = {};  // True while the holder withholds the value after a restart.
     bool was_held = false;
-    std::map<NodeId, std::string> unexcused = {};  // The members that have lost the value without a reason.
   };
   /// The state of a member when its values were last looked at.
   struct View {
@@ -77,6 +76,8 @@ class Bystanders final : public RuleChecker {
   void crashing(NodeId node) override;
   void started(NodeId node) override;
   void lost_slot(NodeId node) override;
+  void saved(NodeId node, const gossip::SavedState& state) override;
+  void lost_snapshot(NodeId node) override;
 
   [[nodiscard]] bool is_heard_of(Origin member) const;
   void use();
@@ -102,8 +103,13 @@ class Bystanders final : public RuleChecker {
   Timers timers_{world_.events()};
   std::map<KeyHash, Watch> watches_;
   std::map<NodeId, View> views_;
-  std::map<NodeId, std::uint64_t> stubs_dropped_;  // As of the last note_forgetting().
-  Us reserve_full_at_ = Us::min();  // The last time at which a member forgot stubs with a full reserve.
+  std::map<NodeId, std::size_t> loans_refused_;  // As of the last note_forgetting().
+  Us reserve_full_at_ = Us::min();  // The last time at which a member's stubs found its reserve full.
+  std::map<NodeId, std::pair<WallMs, WallMs>>
+      loadable_;  // The period in which a snapshot must yield all values.
+  std::map<NodeId, Us> started_at_;
+  bool has_run_vanished_ =
+      false;  // A member has lost its data, so the snapshots that await it may stay unconfirmed.
   std::uint64_t watched_ = 0, held_ = 0, unheard_of_ = 0;
   std::array<std::uint64_t, fates> counts_{};
 };

@@ -83,6 +83,7 @@ void Checker::started(NodeId node) {
 
 void Checker::wrote(NodeId node, const Write& write) {
   history_.add(write);
+  if (world_.spec(node).store.key_rules.of(write.key) == crdt::KeyRule::database) rows_.insert(write.hash);
   note_clock_faults();
   check_true_time(node, write);
   views_[node].touched.push_back(write.hash);
@@ -111,6 +112,7 @@ void Checker::read(NodeId node, const std::string& key, const std::optional<std:
 void Checker::stepped(NodeId node) {
   NodeView& view = views_[node];
   ++checks_;
+  note_swept_rows(node);
   note_clock_faults();
   const crdt::StoreStats stats = world_.store(node).stats();
   check_evictions(node, view, stats);
@@ -132,6 +134,28 @@ void Checker::stepped(NodeId node) {
   if (world_.now() - view.invariants_at >= options_.invariants_every) check_invariants(node, view);
   if (cleared || world_.now() - view.looked_at_everything >= options_.everything_every)
     check_all_keys(node, view);
+}
+
+/// No user calls the erases of the sweep after a partition, so they are learnt from the store that has made them.
+void Checker::note_swept_rows(NodeId node) {
+  for (const KeyHash row : rows_) {
+    const crdt::Meta held = world_.store(node).peek(row).value_or(crdt::Outgoing{}).meta;
+    if (!held.deleted || history_.find(row, held.version()) != nullptr) continue;
+    const auto is_swept = [&](const Write& set) {
+      return !set.deleted && crdt::load_time_after(set.as_of) == held.as_of;
+    };
+    if (history_.newest(row, is_swept) == nullptr && !history_.any_lost(row, is_swept))
+      fail("Sweep: an erase could beat a later set", node, history_.name(row) + ' ' + describe(node, row));
+    world_.report_write({.key = history_.name(row),
+                         .hash = row,
+                         .stamp = held.stamp,
+                         .as_of = held.as_of,
+                         .ttl = Ms{held.ttl_ms},
+                         .deleted = true,
+                         .id = world_.next_write_id(),
+                         .made_at = world_.now(),
+                         .made_by = node});
+  }
 }
 
 /// Of all nodes that run, also those that are paused: their faults last. That of a node that is down ended

@@ -57,6 +57,8 @@ class Checker final : public Watcher {
   /// Returns true if the clock of this node was corrected, and its fault lasts until it has reached the last stamp.
   [[nodiscard]] bool waits_out_lead(NodeId node) const;
 
+  /// Returns true if all clocks have been within half of `max_drift` of the true time since then.
+  [[nodiscard]] bool were_clocks_right(Us since) const { return clock_fault_ < since; }
   [[nodiscard]] const History& history() const { return history_; }
   [[nodiscard]] std::uint64_t checks() const { return checks_; }
 
@@ -96,6 +98,7 @@ class Checker final : public Watcher {
   [[nodiscard]] std::string text(const Write& write) const;
   void check_clock(NodeId node, NodeView& view);
   void note_clock_faults();
+  void note_swept_rows(NodeId node);
   void check_true_time(NodeId node, const Write& write) const;
   void check_audits(NodeId node, const NodeView& view) const;
   void check_incarnation(NodeId node, NodeView& view, WallMs clock_before);
@@ -132,6 +135,7 @@ class Checker final : public Watcher {
   History history_;
   std::vector<NodeView> views_;
   std::set<KeyHash> decided_;
+  std::set<KeyHash> rows_;                             // The keys of `database_keys`.
   std::optional<std::pair<NodeId, KeyHash>> unheard_;  // of what was found last
   std::uint64_t checks_ = 0;
   Us clock_fault_{-1h};  // when some node's wall time was last off by more than half of the drift

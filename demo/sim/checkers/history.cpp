@@ -9,7 +9,9 @@ void History::add(const Write& write) {
   std::vector<Entry>& entries = entries_[write.hash];
   if (entries.empty()) keys_.push_back(write.hash);
   entries.insert(std::ranges::upper_bound(entries, write.version(), {}, &Entry::version), {write});
-  logs_[write.stamp.origin].push_back({write.stamp.hlc, write.hash});
+  std::vector<Logged>& log = logs_[write.stamp.origin];
+  log.insert(std::ranges::upper_bound(log, write.stamp.hlc, {}, &Logged::stamp),
+             {write.stamp.hlc, write.hash});
   by_id_[write.id] = {write.hash, write.version()};
 }
 

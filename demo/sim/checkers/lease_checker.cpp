@@ -45,6 +45,7 @@ void LeaseChecker::check_grant(NodeId node, const Wait& wait) {
                   "it may load a key that node " + world_.name(holder.node) + " has loaded for " +
                       std::to_string((world_.now() - holder.since).count() / 1'000) + " ms");
   }
+  if (wait.membership && world_.engine(node).owners().size() > 1) ++checked_;
   holders.push_back({node, wait.id, world_.now(), wait.membership});
 }
 

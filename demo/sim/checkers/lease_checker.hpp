@@ -20,6 +20,11 @@ class LeaseChecker final : public RuleChecker {
   LeaseChecker(World& world, const Checker& checker, bool is_prompt)
       : RuleChecker{world, checker}, is_prompt_{is_prompt} {}
 
+  /// Called once the faults that have delayed messages are over.
+  void expect_promptness() { is_prompt_ = true; }
+  /// Returns the number of leases that were granted in a healthy region of several members.
+  [[nodiscard]] std::uint64_t checked() const { return checked_; }
+
   void claims(NodeId node, KeyHash hash, gossip::ClaimId id) override;
   void decided(NodeId node, const gossip::Output& output) override;
   void ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id, const gossip::LoadResult& result) override;
@@ -61,7 +66,8 @@ class LeaseChecker final : public RuleChecker {
   static constexpr Ms overlap_min{100};
   const Ms load_wait = gossip::EngineOptions{}.load_wait;
 
-  const bool is_prompt_;
+  bool is_prompt_;
+  std::uint64_t checked_ = 0;
   std::map<NodeId, std::deque<Wait>> waits_;                  // by node, in the order of time
   std::map<std::pair<std::size_t, KeyHash>, Leases> leases_;  // by region and key
 };

@@ -162,9 +162,50 @@ void add_outages(Faults& f) {
   f.deploys = (f.nodes + f.followers) * r.pick({3u, 6u});
 }
 
+/// Applies the settings of docs/deployment.md. The capacities stay small, so that members are full.
+void configure_for_production(Faults& f) {
+  const crdt::StoreOptions defaults;
+  f.has_lists = f.identities = f.fetches = true;
+  f.same_names = f.are_rings_short = false;
+  f.protocol_5 = f.protocol_6 = f.protocol_7 = f.protocol_8 = f.protocol_9 = f.dial_only = 0;
+  f.regions = std::min(f.regions, (f.nodes + 1) / 2);
+  f.copies = 2;
+  f.zones = 3;
+  f.snapshots = f.nodes;
+  f.reserve_bytes = std::size_t{220} << 20;
+  f.stub_age_min = defaults.stub_age_min;
+  f.ttls.front() = f.max_ttl = std::chrono::days{14};
+  if (f.deploys != 0) f.long_ttl = 2 * f.max_ttl;
+  for (Ms* const error : {&f.skew_max, &f.jump_max})
+    *error = *error * defaults.max_drift.count() / f.max_drift.count();
+  f.max_drift = defaults.max_drift;
+  f.gossip_interval = gossip::EngineOptions{}.gossip_interval;
+  f.buffer_bytes = Faults{}.buffer_bytes;
+  for (Capacity& each : f.capacities)
+    each.entries = std::max(each.entries, std::size_t{2} * (Faults::sessions + f.bystanders));
+  f.floods = std::max(f.floods, 2U);
+  f.slots_lost = std::max(f.slots_lost, 1U);
+}
+
 }  // namespace
 
 Faults Faults::swarm(std::uint64_t seed) {
+  Faults f = drawn(seed);
+  // Other choices go by the seed modulo 8, and production must meet each of them.
+  if ((seed + seed / 8) % 4 == 2) configure_for_production(f);
+  return f;
+}
+
+Faults Faults::quick(std::uint64_t seed) {
+  Faults f = swarm(seed);
+  f.scripts = Scripts::none;
+  f.nodes = std::min(f.nodes, 4U);
+  f.regions = std::min(f.regions, f.nodes);
+  f.dial_only = std::min(f.dial_only, f.nodes - 1);
+  return f;
+}
+
+Faults Faults::drawn(std::uint64_t seed) {
   Faults f;
   f.seed = seed;
   std::uint64_t mixed = seed ^ 0x5e0f1a11;  // apart from the world's own draws
@@ -246,6 +287,8 @@ constexpr Knob knob(const char* name, std::int64_t least = 0) {
 }
 
 constexpr std::array all_knobs{
+    knob<&Faults::scripts>("scripts"),
+    knob<&Faults::has_lists>("lists"),
     knob<&Faults::followers>("followers"),
     knob<&Faults::bystanders>("bystanders"),
     knob<&Faults::deploys>("deploys"),
@@ -372,6 +415,7 @@ std::string Faults::describe() const {
   const auto add = [&text](const char* name, std::int64_t value) {
     if (value != 0) text += std::string{", "} + name + ' ' + std::to_string(value);
   };
+  add("lists", has_lists);
   add("fetches", fetches);
   constexpr std::array reaches{"automatic", "region", "everywhere"};
   if (fetches) text += std::string{", reach "} + reaches.at(static_cast<std::size_t>(reach));

@@ -23,7 +23,12 @@ struct Capacity {
 struct Faults {
   std::uint64_t seed = 0;
 
+  /// The scripted scenarios that follow the random cluster.
+  enum class Scripts : std::uint8_t { none, by_seed, all } scripts = Scripts::by_seed;
+
   // The cluster.
+  bool has_lists =
+      false;  ///< The members have the manual's lists of keys, and the default `snapshot_max_age`.
   unsigned regions = 1;
   unsigned nodes = 3;                    ///< Node i is in region i modulo `regions`.
   unsigned dial_only = 0;                ///< So many of the last nodes cannot be dialled.
@@ -112,13 +117,18 @@ struct Faults {
   unsigned records_lost = 0;
 
   static constexpr unsigned shared_keys = 8;  ///< Both members and followers write these keys.
+  static constexpr unsigned sessions = 20;    ///< Logins in a run with lists.
   static constexpr std::size_t large_value_bytes = 300'000;
   static constexpr std::size_t small_capacity_bytes = 256 * 1024;
 
   /// A healthy cluster.
   [[nodiscard]] static Faults none(std::uint64_t seed = 0) { return {.seed = seed}; }
   /// A random cluster, with a random subset of the faults turned on.
+  [[nodiscard]] static Faults drawn(std::uint64_t seed);
+  /// Like drawn(), but every fourth seed has the manual's production configuration.
   [[nodiscard]] static Faults swarm(std::uint64_t seed);
+  /// Like swarm(), with at most four members and no scripts.
+  [[nodiscard]] static Faults quick(std::uint64_t seed);
 
   /// Returns the limit of the values that followers give the shared keys.
   [[nodiscard]] std::size_t shared_value_bytes() const {
@@ -130,8 +140,8 @@ struct Faults {
   }
   /// Returns whether a member's store can hold all keys of the run at once.
   [[nodiscard]] bool has_room(const crdt::StoreOptions& store) const;
-  [[nodiscard]] static std::string bystander_key(std::uint64_t number) {
-    return "quiet" + std::to_string(number);
+  [[nodiscard]] std::string bystander_key(std::uint64_t number) const {
+    return (has_lists && number % 2 == 0 ? "lock:" : "quiet") + std::to_string(number);
   }
 
   /// One line that says what is on.

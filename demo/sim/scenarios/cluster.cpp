@@ -19,7 +19,8 @@ WorldOptions world_options(const Faults& f) {
   options.fetches = f.fetches;
   options.reach = f.reach;
   options.copies = f.copies;
-  options.restart.max_age = Ms{40'000};  // Short enough that some snapshots are too old, or never confirmed.
+  // Short enough that some snapshots are too old, or never confirmed.
+  if (!f.has_lists) options.restart.max_age = Ms{40'000};
   return options;
 }
 
@@ -47,6 +48,7 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.store.max_ttl = f.deploys != 0 && f.begins_long ? f.long_ttl : f.max_ttl;
   spec.store.max_drift = f.max_drift;
   if (f.zones != 0) spec.zone = 'z' + std::to_string(i / f.regions % f.zones);
+  if (f.has_lists) spec.store.key_rules = ListUsers::lists();
   spec.saves_snapshots = i < f.snapshots;
   return spec;
 }
@@ -56,10 +58,10 @@ namespace {
 /// A link of which nothing comes is given up within this.
 constexpr Us links_last = 12s;
 
+bool has_wide_links(const Faults& f) { return f.bytes_per_s == 0 && f.buffer_bytes >= 64 * 1024; }
+
 /// Nothing waits long for its turn on a link.
-bool is_wide(const Faults& f) {
-  return f.bytes_per_s == 0 && f.buffer_bytes >= 64 * 1024 && f.large_values + f.slow_readers == 0;
-}
+bool is_wide(const Faults& f) { return has_wide_links(f) && f.large_values + f.slow_readers == 0; }
 
 /// Nodes of a region hear each other at once, or learn at once that they do not.
 bool is_prompt(const Faults& f) {
@@ -89,11 +91,13 @@ void Cluster::run_for(Us time) {
   users_.run();
   bystanders_.run();
   follower_users_.run();
+  if (faults_.has_lists) list_users_.run();
   world_.pass(time);
   world_.is_source_down = true;
   users_.stop();
   bystanders_.stop();
   follower_users_.stop();
+  list_users_.stop();
 }
 
 void Cluster::heal() {
@@ -176,6 +180,11 @@ void Cluster::loses_and_repairs(unsigned slots) {
   // now.
   const Us timeout = Us{faults_.gossip_interval} * 600;
   Random random{faults_.seed};
+  // A member with few stubs may have forgotten all earlier writes.
+  if (slots != 0 && slots_to_lose(timeout * 2).empty()) {
+    world_.set(0, "lock:audited", faults_.max_ttl);
+    world_.pass(5s);
+  }
   for (unsigned i = 0; i < slots; ++i) {
     const auto losses = slots_to_lose(timeout * 2);
     if (losses.empty()) return;
@@ -187,17 +196,19 @@ void Cluster::loses_and_repairs(unsigned slots) {
     const auto is_back = [&] { return world_.version_at(loss.node, lost.hash) >= lost.version(); };
     if (!world_.await(timeout, 1s, is_back) && lost.as_of > world_.highest_gc_horizon())
       checker_.fail("Audit", loss.node, "a slot that was lost is not found");
+    slots_repaired_ += is_back() ? 1 : 0;
   }
 }
 
 void Cluster::writes_in_real_time() {
-  // Skip the check if a node has few stubs, because it must resync again and again, or if two regions cannot
-  // be dialled, because they exchange writes only by anti-entropy.
+  // Skip the check if a node has few stubs and no reserve, because it must resync again and again, or if two
+  // regions cannot be dialled, because they exchange writes only by anti-entropy.
   const bool have_enough_stubs =
+      faults_.reserve_bytes >= 100'000 ||
       std::ranges::all_of(faults_.capacities, [](const Capacity& each) { return each.stubs >= 100; });
   const bool are_dialable = faults_.nodes - faults_.dial_only >= faults_.regions;
-  if (!is_wide(faults_) || !have_enough_stubs || !are_dialable || faults_.gossip_interval < Ms{1'000} ||
-      checker_.is_any_outvoted())
+  if (!has_wide_links(faults_) || !have_enough_stubs || !are_dialable ||
+      faults_.gossip_interval < Ms{1'000} || checker_.is_any_outvoted())
     return;
   // Into the region of a node that cannot be dialled, by the member there that takes writes in, and on to
   // that node.
@@ -208,6 +219,7 @@ void Cluster::writes_in_real_time() {
     const std::string key = "soon" + std::to_string(from);
     const Stamp made = world_.set(from, key, faults_.max_ttl);
     world_.pass(soon);
+    ++writes_timed_;
     for (const NodeId to : world_.members_up()) {
       const auto held = world_.store(to).peek(world_.hash(key));
       if (!held || held->meta.stamp.hlc < made.hlc)
@@ -216,6 +228,27 @@ void Cluster::writes_in_real_time() {
                           std::to_string(soon.count() / 1'000) + " ms");
     }
   }
+}
+
+void Cluster::loads_in_stampedes() {
+  const bool is_narrow = faults_.bytes_per_s != 0 && faults_.bytes_per_s < 200'000;
+  if (is_narrow || faults_.wake_lateness > 10ms || faults_.dial_only + faults_.protocol_5 != 0) return;
+  leases_.expect_promptness();
+  world_.is_source_down = false;
+  for (int round = 0; round < 3; ++round) {
+    for (const NodeId node : world_.members_up()) load_users_.load(node, "stampede" + std::to_string(round));
+    world_.pass(300ms);
+  }
+  ends_calls_within(Us{faults_.load_max} * 3 + 30s);
+  world_.is_source_down = true;
+}
+
+Tally Cluster::checked() const {
+  return {{"writes checked in real time", writes_timed_},
+          {"leases checked in healthy regions", leases_.checked()},
+          {"lost slots checked by audits", slots_repaired_},
+          {"bystanders checked on their holders", bystanders_.held()},
+          {"sets checked against the lists of keys", list_users_.checked()}};
 }
 
 void Cluster::resyncs_beside_erasures() {

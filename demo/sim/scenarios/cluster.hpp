@@ -18,6 +18,7 @@
 #include "demo/sim/faults/faults.hpp"
 #include "demo/sim/faults/nemesis.hpp"
 #include "demo/sim/users/follower_users.hpp"
+#include "demo/sim/users/list_users.hpp"
 #include "demo/sim/users/workload.hpp"
 #include "demo/sim/world/transcript.hpp"
 #include "demo/sim/world/world.hpp"
@@ -66,6 +67,9 @@ class Cluster {
   /// Violation if one has to wait for anti-entropy.
   void writes_in_real_time();
 
+  /// After agreement: all members miss the same keys at once, and the LeaseChecker judges their leases.
+  void loads_in_stampedes();
+
   /// After all that, of two nodes of which one forgets soon what it erases: the other begins anew, and
   /// resyncs for some seconds, while keys that it has got by then are erased and forgotten. Throws a
   /// Violation if it does not come to hold the others.
@@ -81,6 +85,8 @@ class Cluster {
   /// writes them. The LoadChecker judges the results.
   void loads_between_clocks();
 
+  /// Returns how often each promise was checked that not every cluster can check.
+  [[nodiscard]] Tally checked() const;
   /// Returns the nodes that are quarantined.
   [[nodiscard]] std::vector<NodeId> quarantined();
 
@@ -132,6 +138,8 @@ class Cluster {
   Bystanders bystanders_{world_, checker_, callers_, follower_writes_, faults_};
   RepetitionChecker repetitions_{world_, checker_, follower_writes_, faults_};
   FollowerUsers follower_users_{world_, checker_, callers_, follower_writes_, bystanders_, faults_};
+  ListUsers list_users_{world_, checker_, callers_, bystanders_};
+  std::uint64_t writes_timed_ = 0, slots_repaired_ = 0;
   Us healed_at_{0}, agreed_after_{0};
   std::string disagreement_;
 };

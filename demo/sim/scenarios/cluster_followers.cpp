@@ -31,6 +31,7 @@ std::vector<NodeSpec> node_specs(const Faults& f) {
   }
   for (unsigned i = 0; i < f.followers && !serving.empty(); ++i) {
     NodeSpec spec = follower_of(specs[serving[i % serving.size()]], f.nodes + i);
+    spec.store.key_rules = {};
     spec.store.capacity_entries = random.pick({4U, 100U});
     spec.store.stub_slots = random.pick({2U, 100U});
     spec.store.reserve_bytes =

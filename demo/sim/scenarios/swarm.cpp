@@ -35,6 +35,45 @@ namespace {
 /// long, however busy the machine is.
 constexpr unsigned cpu_seconds_max = 120, seconds_max = 1'800;
 
+/// A scripted scenario. It runs in the seeds that leave `remainder` when they are divided by `one_in`.
+struct Script {
+  const char* counts;
+  unsigned one_in, remainder;
+  CheckOutcome (*run)(const Faults&, std::ostream*);
+};
+
+template <auto Check>
+CheckOutcome with_seed(const Faults& f, std::ostream* out) {
+  return Check(f.seed, out);
+}
+/// For a scenario that returns only the hash of its transcript.
+template <auto Check>
+CheckOutcome as_one_check(const Faults& f, std::ostream* out) {
+  return {Check(f.seed, out), 1};
+}
+
+constexpr auto scripts = std::to_array<Script>({
+    {"late joiners checked", 8, 7,
+     [](const Faults& f, std::ostream* out) {
+       return f.nodes > 1 ? CheckOutcome{check_late_joiner(f, out), 1} : CheckOutcome{};
+     }},
+    {"atomic calls checked", 1, 0, with_seed<check_calls>},
+    {"frozen deciders checked", 1, 0, as_one_check<check_freeze>},
+    {"calm fleets of followers checked", 1, 0, as_one_check<check_followers>},
+    {"uses of kept keys checked in full regions", 2, 0, with_seed<check_use>},
+    {"old rows checked against their erases", 1, 0, with_seed<check_database>},
+    {"keys checked in regions with room", 8, 3, check_room},
+    {"sessions checked after the loss of a zone", 4, 1, with_seed<check_zone_loss>},
+    {"sessions checked after a long cut", 8, 6, with_seed<check_long_cut>},
+    {"reads and bystanders checked under rules for keys", 2, 1, with_seed<check_rules>},
+    {"erases timed on slow links", 4, 0,
+     [](const Faults& f, std::ostream* out) { return check_slow_link(SlowLink::draw(f.seed), out); }},
+    {"answers checked beside unfit members", 2, 1,
+     [](const Faults& f, std::ostream* out) {
+       return check_unfit(static_cast<Unfit>(f.seed % unfit_faults), f.seed, out);
+     }},
+});
+
 Tally tally_of(Cluster& cluster) {
   const auto e = cluster.world().total_stats();
   const auto s = cluster.world().total_store_stats();
@@ -111,6 +150,7 @@ Tally tally_of(Cluster& cluster) {
   tally.emplace_back("bystanders with a holder", cluster.bystanders().held());
   for (std::size_t i = 0; i < Bystanders::fates; ++i)
     tally.emplace_back(Bystanders::name(i), cluster.bystanders().counts()[i]);
+  for (const auto& row : cluster.checked()) tally.push_back(row);
   tally.emplace_back("rejected frames", e.rejected_frames);
   tally.emplace_back("refused handshakes", e.refused_handshakes);
   return tally;
@@ -282,7 +322,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   Cluster cluster{faults, options.transcript};
   if (options.recorder) options.recorder->watch(cluster.world());
   bool keeps_flapping = false;
-  CheckOutcome calls, room, database, use, zone, long_cut, rules, slow_link, unfit;
+  std::array<CheckOutcome, scripts.size()> scripted;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
@@ -291,41 +331,26 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     cluster.bystanders().check_end();
     cluster.ends_calls_within(Us{faults.load_max} + 5s);
     if (!keeps_flapping) cluster.writes_in_real_time();
+    if (!keeps_flapping) cluster.loads_in_stampedes();
     if (!keeps_flapping && faults.drains != 0) check_drain(cluster, agreement_timeout(faults));
     cluster.resyncs_beside_erasures();
     cluster.writes_with_clocks_apart();
     cluster.loads_between_clocks();
-    if (faults.seed % 8 == 7 && faults.nodes > 1)
-      outcome.transcript = check_late_joiner(faults, options.transcript);
-    calls = check_calls(faults.seed, options.transcript);
-    outcome.transcript ^= check_freeze(faults.seed, options.transcript);
-    outcome.transcript ^= check_followers(faults.seed, options.transcript);
-    if (faults.seed % 2 == 0) use = check_use(faults.seed, options.transcript);
-    database = check_database(faults.seed, options.transcript);
-    if (faults.seed % 8 == 3) room = check_room(faults, options.transcript);
-    if (faults.seed % 4 == 1) zone = check_zone_loss(faults.seed, options.transcript);
-    if (faults.seed % 8 == 6) long_cut = check_long_cut(faults.seed, options.transcript);
-    if (faults.seed % 2 == 1) rules = check_rules(faults.seed, options.transcript);
-    if (faults.seed % 4 == 0) slow_link = check_slow_link(SlowLink::draw(faults.seed), options.transcript);
-    if (faults.seed % 2 == 1)
-      unfit = check_unfit(static_cast<Unfit>(faults.seed % unfit_faults), faults.seed, options.transcript);
+    for (std::size_t i = 0; i < scripts.size(); ++i) {
+      const bool is_chosen = faults.seed % scripts[i].one_in == scripts[i].remainder;
+      if (faults.scripts >= (is_chosen ? Faults::Scripts::by_seed : Faults::Scripts::all))
+        scripted[i] = scripts[i].run(faults, options.transcript);
+    }
     outcome.ok = true;
   } catch (const Violation& violation) {
     outcome.problem = violation.what();
   }
-  outcome.transcript ^= cluster.transcript_hash() ^ calls.transcript ^ room.transcript ^ database.transcript ^
-                        use.transcript ^ zone.transcript ^ long_cut.transcript ^ rules.transcript ^
-                        slow_link.transcript ^ unfit.transcript;
+  outcome.transcript = cluster.transcript_hash();
   outcome.tally = tally_of(cluster);
-  outcome.tally.emplace_back("atomic calls checked", calls.checked);
-  outcome.tally.emplace_back("uses of kept keys checked in full regions", use.checked);
-  outcome.tally.emplace_back("keys checked in regions with room", room.checked);
-  outcome.tally.emplace_back("old rows checked against their erases", database.checked);
-  outcome.tally.emplace_back("sessions checked after the loss of a zone", zone.checked);
-  outcome.tally.emplace_back("sessions checked after a long cut", long_cut.checked);
-  outcome.tally.emplace_back("reads and bystanders checked under rules for keys", rules.checked);
-  outcome.tally.emplace_back("erases timed on slow links", slow_link.checked);
-  outcome.tally.emplace_back("answers checked beside unfit members", unfit.checked);
+  for (std::size_t i = 0; i < scripts.size(); ++i) {
+    outcome.transcript ^= scripted[i].transcript;
+    outcome.tally.emplace_back(scripts[i].counts, scripted[i].checked);
+  }
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }
@@ -375,7 +400,7 @@ void run_swarm(std::uint64_t first, std::uint64_t last, unsigned jobs, const See
   std::uint64_t next = first;
   while (next <= last || !children.empty()) {
     while (next <= last && children.size() < jobs) {
-      const Child child = spawn(Faults::swarm(next++), options);
+      const Child child = spawn(options.draw(next++), options);
       children.emplace(child.pipe, child);
     }
     std::vector<pollfd> polls;

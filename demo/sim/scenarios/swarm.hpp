@@ -27,8 +27,9 @@ struct Outcome {
 
 struct SeedOptions {
   Us quiet_for{15s};
-  std::ostream* transcript = nullptr;  ///< As text.
-  Recorder* recorder = nullptr;        ///< For a page.
+  std::ostream* transcript = nullptr;             ///< As text.
+  Recorder* recorder = nullptr;                   ///< For a page.
+  Faults (*draw)(std::uint64_t) = Faults::swarm;  ///< Gives each seed of a swarm its cluster.
 };
 
 /// One run in this process: faults, healing, agreement, quiet.

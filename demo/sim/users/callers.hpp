@@ -46,7 +46,8 @@ class Callers {
   [[noreturn]] void fail(const std::string& rule, NodeId node, const std::string& what) const {
     throw Violation(rule, "at " + std::to_string(world_.now().count()) + " us of the check " + check_ +
                               ", node " + world_.name(node) + "\n  " + what +
-                              "\n  replay: geolru-sim --seed " + std::to_string(world_.seed()));
+                              "\n  replay: geolru-sim --seed " + std::to_string(world_.seed()) +
+                              " --with scripts=2");
   }
 
  private:

@@ -49,7 +49,7 @@ void FollowerUsers::act(NodeId node) {
   if (choice < 10) set_on_member(number);
   if (choice < 4) return update(node);
   if (choice < 44) return fetch(node, key);
-  if (choice < 48) return fetch(node, Faults::bystander_key(number));
+  if (choice < 48) return fetch(node, faults_.bystander_key(number));
   if (choice < 62 && number < erased_keys && random_.chance(400))
     return erase(node, key, random_.chance(300));
   if (choice < 62) return set(node, key, number < erased_keys);

@@ -102,7 +102,8 @@ class Watcher {
   virtual void clock_changing(NodeId) {}  ///< It still shows what it showed.
   virtual void wall_set(NodeId) {}        ///< Its wall time begins anew at the system's clock.
   virtual void started(NodeId) {}
-  virtual void lost_slot(NodeId) {}  ///< Its store has lost a slot, as by a bug, and has told nobody.
+  virtual void lost_slot(NodeId) {}      ///< Its store has lost a slot, as by a bug, and has told nobody.
+  virtual void lost_snapshot(NodeId) {}  ///< Its disk has failed while it was down.
   virtual void claims(NodeId, KeyHash, gossip::ClaimId) {}  ///< The node asks for the lease on loading a key.
   virtual void ends_claim(NodeId, KeyHash, gossip::ClaimId, const gossip::LoadResult&) {}
   virtual void delegates(NodeId, gossip::CallId, const gossip::Errand&) {
@@ -172,7 +173,10 @@ class World : private Hosts {
     store(node).lose(hash);
     for (Watcher* watcher : watchers_) watcher->lost_slot(node);
   }
-  void lose_snapshot(NodeId node) { nodes_[node]->snapshot.clear(); }
+  void lose_snapshot(NodeId node) {
+    nodes_[node]->snapshot.clear();
+    for (Watcher* watcher : watchers_) watcher->lost_snapshot(node);
+  }
   /// Nothing reaches the node, and it does nothing, until then.
   void pause(NodeId node, Us until);
   /// Ends all pauses.
@@ -242,6 +246,7 @@ class World : private Hosts {
   [[nodiscard]] const NodeSpec& spec(NodeId node) const { return nodes_[node]->spec; }
   [[nodiscard]] const std::string& name(NodeId node) const { return nodes_[node]->spec.name; }
   [[nodiscard]] std::size_t region(NodeId node) const { return nodes_[node]->region; }
+  [[nodiscard]] Ms snapshot_max_age() const { return options_.restart.max_age; }
   [[nodiscard]] std::uint64_t seed() const { return options_.seed; }
   [[nodiscard]] const std::vector<std::string>& regions() const { return options_.regions; }
   /// The delay between two regions, without jitter.
