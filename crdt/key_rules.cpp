@@ -93,7 +93,12 @@ Amendment plan_database_set(const EntryPlan& wish, const KeyPast& past, Ms perio
   const Hlc known = std::max(past.held.value_or(Meta{}).as_of, past.group_erased);
   const Hlc as_of = load_time_after(std::max({known, past.unknown_up_to, Hlc::at(rules.now - period)}));
   Ms lifetime = lifetime_from(as_of, wish, rules);
-  if (known.ms() > rules.now - period) lifetime = std::min(lifetime, known.ms() + period - as_of.ms());
+  WallMs ends = known.ms() + period;
+  // A restart or a GC horizon may have moved the held row's version past its erase. Its expiry still shows the period.
+  if (const Meta held = past.held.value_or(Meta{});
+      held.as_of == known && known != held.stamp.hlc && held.expires() > rules.now)
+    ends = std::min(ends, held.expires());
+  if (ends > rules.now) lifetime = std::min(lifetime, ends - as_of.ms());
   return backdated(as_of, std::max(lifetime, Ms{1}), wish, rules.now);
 }
 

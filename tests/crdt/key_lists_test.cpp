@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "crdt/key_rules.hpp"
+#include "tests/crdt/support.hpp"
 #include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
@@ -27,6 +28,19 @@ TEST_CASE("key lists: a shorter prefix leaves many earlier ones in the filter", 
   for (int i = 100'000; i >= 0; --i) rules.add(std::to_string(i) + ":", KeyRule::none);
   for (int i = 0; i <= 100'000; i += 997) REQUIRE(rules.keeps(std::to_string(i) + ":session"));
   CHECK_FALSE(rules.keeps("100001:session"));
+}
+
+// Seed 497757065.
+TEST_CASE("key lists: a restart does not prolong the short life of a row", "[key_rules]") {
+  StoreOptions options = one_shard();
+  options.key_rules.add("row", KeyRule::database);
+  Store store{options, Origin{1}};
+  store.erase("row", at(0));
+  store.withhold_up_to(hlc(1'500));
+  CHECK(store.set("row", "old", Ms{60'000}, at(2'000)).expires == at(3'000));
+  store.withhold_up_to({});
+  CHECK(store.set("row", "old", Ms{60'000}, at(2'500)).expires == at(3'000));
+  CHECK(store.set("row", "new", Ms{60'000}, at(5'000)).expires == at(65'000));
 }
 
 }  // namespace
