@@ -145,3 +145,29 @@ TEST_CASE_METHOD(Dialogue, "fetch: a peer behind the floors is not asked for a v
   wires.fetch(node, "k");
   CHECK(told<Fetch>().size() == 1);
 }
+
+// Seed 497757540.
+TEST_CASE("resync: a relay passes on no watermark for a part that it has not relayed", "[resync]") {
+  Wires wires;
+  auto& relay = wires.add(in_region("a"));
+  auto& neighbour = wires.add(joining({&relay}, in_region("a")));
+  settle(wires, relay, neighbour);
+  auto& writer = wires.stranger(relay);
+  const Hello hello = hello_of(wires, relay);
+  wires.say(writer, hello);
+  wires.say(writer,
+            Digest{.gc_horizons = {{hello.origin, Hlc::at(wires.wall(relay) - 1s)}}, .role = Role::ingress});
+  REQUIRE(wires.run_until([&] { return takes_ask(writer, Request::resync); }, 8s));
+  auto store = store_of(hello.origin);
+  const Hlc written = store.set("k", "v", hour, wires.wall(relay)).stamp.hlc;
+  wires.say(
+      writer,
+      Digest{.watermarks = {{hello.origin, written}}, .role = Role::ingress, .begins = 1, .requests = 1});
+  wires.say(writer, Digest{.role = Role::none});
+  wires.say(writer, Records{.stream = 1, .resync = true, .records = {*store.peek(store.hash("k"))}});
+  wires.say(writer, Digest{.role = Role::ingress});
+  wires.say(writer, Heartbeat{.stream = 1, .complete = true, .resync = true});
+  REQUIRE(closed_at(relay, hello.origin) >= written);
+  CHECK(wires.run_until([&] { return takes_ask(writer, Request::catch_up); }, 1s));
+  CHECK((closed_at(neighbour, hello.origin) < written || wires.get(neighbour, "k") == "v"));
+}

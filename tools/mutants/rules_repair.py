@@ -149,6 +149,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "  store_.adopt_gc_horizons(ended.promised.gc_horizons);\n", ""),
     ("resync: it happens at all", "gossip/replication/repair/catch_up_client.cpp",
      "if (least == nullptr ||", "if (true ||"),
+    ("resync: a relay passes on no watermark after a change of its role",
+     "gossip/replication/repair/catch_up_client.cpp", "link.streams.on_requested(false);", "{}"),
     # Audits.
     ("audit: what differs once is looked at again before it is listed",
      "gossip/replication/repair/auditor.cpp",

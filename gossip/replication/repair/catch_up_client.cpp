@@ -134,8 +134,11 @@ void CatchUpClient::start_over() {
 }
 
 void CatchUpClient::on_role_changed(Now now, Link& link) {
-  if (resync_.runs_with(link)) return;
-  if (link.roles.peer_role() == Role::none) {
+  if (resync_.runs_with(link)) {
+    // A part of the resync is not relayed, so the neighbours must not get its watermarks.
+    if (link.streams.in() == Link::In::requested) link.streams.on_requested(false);
+    if (requests_[link].current) requests_[link].current->relayed = false;
+  } else if (link.roles.peer_role() == Role::none) {
     link.streams.on_inbound_ended();
   } else if (link.streams.in() != Link::In::unrequested) {
     // This node may now have to relay the peer's writes to its region. It stored the earlier writes without
