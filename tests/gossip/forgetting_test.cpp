@@ -178,6 +178,25 @@ TEST_CASE_METHOD(History, "forgetting: a new member's slow clock keeps it from a
   CHECK(horizon(member, ended).is_zero());
 }
 
+// Seed 497757652.
+TEST_CASE_METHOD(History, "forgetting: a new peer has copied from a member that was far behind",
+                 "[backlog]") {
+  Node& member = wires.add(small("a"));
+  const Hlc copied = Hlc::at(wires.wall(member));
+  run(1s);
+  for (int i = 0; i < 40; ++i) wires.erase(member, std::to_string(i));
+  run(30s);
+  Wires::Stranger& peer = wires.stranger(member);
+  Hello hello = hello_of(wires, member);
+  hello.began = wires.wall(member);
+  wires.say(peer, hello);
+  run(2s);
+  for (int i = 0; i < 40; ++i) wires.erase(member, "later" + std::to_string(i));
+  for (int second = 0; second < 20; ++second, run(1s))
+    wires.say(peer, Digest{.watermarks = {{member.origin(), copied}}, .role = Role::member});
+  CHECK(member.store->gc_horizons().empty());
+}
+
 // Seeds 1885, 1621 and 813781968. A new peer would adopt such a horizon, and the member would resync with it.
 TEST_CASE_METHOD(History, "forgetting: no horizon passes the member's own watermark", "[backlog]") {
   Node& member = wires.add(small("a"));

@@ -83,6 +83,7 @@ std::optional<Hlc> Backlog::acknowledged_by_absent() const {
 /// watermarks, because a peer's heartbeats acknowledge only the origins that this node streams to it.
 Stamps Backlog::acknowledged_by_all(Hlc needed) {
   const std::optional<Hlc> by_absent = acknowledged_by_absent();
+  // A new peer with a wrong clock may have copied values without adopting their watermarks.
   const bool has_wrong_clock =
       links_.any_established([](const Link& link) { return link.progress.is_quarantined(); });
   const auto& links = links_.established();
@@ -101,15 +102,7 @@ Stamps Backlog::acknowledged_by_all(Hlc needed) {
         stamp = std::min(stamp, crdt::find_stamp(report, origin));
     }
     for (std::size_t i = 0; i < links.size(); ++i) {
-      const Link* const link = links[i].second;
-      // A peer never held values that were replaced before it started, so it needs no earlier stubs. The margin
-      // covers the lag of the first watermarks that it copies. But a peer may have restored older values, and one
-      // with a wrong clock may have copied values without adopting their watermarks.
-      const Hlc began = digests_.may_be_restored(*link) || link->progress.is_quarantined()
-                            ? Hlc{}
-                            : Hlc::at(link->peer().began - timing::acknowledgement_margin);
-      const Hlc implied = std::min(watermark, began);
-      const Hlc theirs = std::max(link->progress.watermarks().find(origin), implied);
+      const Hlc theirs = links[i].second->progress.watermarks().find(origin);
       stamp = std::min(stamp, theirs);
       if (theirs < std::min(watermark, needed)) needs_report[i] = true;
     }
