@@ -153,7 +153,7 @@ std::optional<Bystanders::Fate> Bystanders::fate_by(const FollowerWrites::Call& 
 Bystanders::View Bystanders::view_of(NodeId node) const {
   const gossip::Engine& engine = world_.engine(node);
   return {world_.now(), engine.stats().values_dropped_by_resync, engine.stats().lives_from_nothing,
-          engine.withheld_up_to()};
+          engine.withheld_up_to(), engine.watermarks().size() > 1};
 }
 
 /// Looks in the very step of each event that may excuse a loss, so that the event excuses no later loss.
@@ -212,15 +212,31 @@ std::optional<Bystanders::Fate> Bystanders::reason_for_loss(NodeId node, const W
     // slow clock holds the member's watermarks back, while new peers adopt its GC horizons.
     const Ms error = std::chrono::abs(world_.wall_error(node));
     if (error > faults_.max_drift && followers_.were_clocks_wrong()) return wrong_clock;
+    // A slow clock has dated the set before writes that were already forgotten.
+    if (world_.true_wall() - set.stamp.hlc.ms() > world_.now() - set.made_at + faults_.max_drift)
+      return wrong_clock;
   }
   if (watch.holders.at(node) && world_.now() - started_at_.at(node) + 1ms >= world_.snapshot_max_age())
     return snapshot_lost;
   return std::nullopt;
 }
 
+/// A new member has no watermarks before its first copy ends. If it continues that copy by a resync with another
+/// peer, it cannot keep what only the first peer has. That is no loss while some member still has the value.
+bool Bystanders::has_changed_source(NodeId node, const Write& set) const {
+  const auto has_value = [&](NodeId other) {
+    const auto held = world_.store(other).peek(set.hash);
+    return held && held->block && held->meta.version() == set.version();
+  };
+  const View& before = views_.at(node);
+  return !before.has_watermarks && before.dropped_by_resync != view_of(node).dropped_by_resync &&
+         std::ranges::any_of(world_.members_up(), has_value);
+}
+
 /// Returns true if the member was the last holder, which ends the watch.
 bool Bystanders::lose_holder(NodeId node, Watch& watch, std::optional<Fate> reason) {
   watch.holders.erase(node);
+  if (!reason && has_changed_source(node, watch.set)) return false;
   if (!reason) {
     const bool is_resync = view_of(node).dropped_by_resync != views_.at(node).dropped_by_resync;
     checker_.fail("Bystander: a member has dropped a key", node,

@@ -35,7 +35,7 @@ class Bystanders final : public RuleChecker {
     delayed_erase,   ///< A follower has repeated an unanswered erase of the key or its tag, or such a clear.
     delayed_stub,    ///< A follower has repeated a concurrent unanswered set, which has become a stub.
     older_protocol,  ///< A follower that wrote the key has repeated it as an erase on a member of protocol 8.
-    wrong_clock,  ///< A wrong clock has expired it, emptied its last holder or misdated a follower's write.
+    wrong_clock,     ///< A wrong clock has expired it, emptied its last holder or misdated a write.
     fates
   };
   [[nodiscard]] static const char* name(std::size_t fate);
@@ -69,6 +69,7 @@ class Bystanders final : public RuleChecker {
     Us looked_at{};
     std::uint64_t dropped_by_resync = 0, lives_from_nothing = 0;
     Hlc withheld_up_to;
+    bool has_watermarks = false;  // Of other origins.
   };
 
   void wrote(NodeId node, const Write& write) override;
@@ -89,6 +90,7 @@ class Bystanders final : public RuleChecker {
   void look(NodeId node);
   [[nodiscard]] bool note_holder(NodeId node, Watch& watch);
   [[nodiscard]] std::optional<Fate> reason_for_loss(NodeId node, const Watch& watch) const;
+  [[nodiscard]] bool has_changed_source(NodeId node, const Write& set) const;
   [[nodiscard]] bool lose_holder(NodeId node, Watch& watch, std::optional<Fate> reason);
   [[nodiscard]] bool has_expired(const Write& set) const;
   [[nodiscard]] View view_of(NodeId node) const;
