@@ -131,3 +131,21 @@ TEST_CASE("repetitions: a listed write that the next member lacks is noticed", "
   RepetitionLoser loser{cluster};
   CHECK_THROWS_WITH(cluster.run_for(60s), ContainsSubstring("violated: Repeated"));
 }
+
+TEST_CASE("lists: the users notice members that lack the rule for rows or sessions", "[sim]") {
+  sim::Faults faults = sim::Faults::none(5);
+  faults.has_lists = true;
+  faults.max_ttl = 24h;
+  sim::Cluster cluster{faults};
+  const bool has_rows = GENERATE(false, true);
+  sim::NodeSpec spec = cluster.world().spec(0);
+  spec.store.key_rules = {};
+  spec.store.key_rules.period = 4s;
+  using geolru::crdt::KeyRule;
+  spec.store.key_rules.add(has_rows ? "row:" : "session:", has_rows ? KeyRule::database : KeyRule::session);
+  cluster.world().crash(0);
+  cluster.world().deploy(0, spec);
+  cluster.world().start(0);
+  CHECK_THROWS_WITH(cluster.run_for(60s),
+                    ContainsSubstring(has_rows ? "violated: Logout" : "violated: Old row"));
+}

@@ -181,6 +181,7 @@ void configure_for_production(Faults& f) {
   f.max_drift = defaults.max_drift;
   f.gossip_interval = gossip::EngineOptions{}.gossip_interval;
   f.buffer_bytes = Faults{}.buffer_bytes;
+  f.wake_lateness = std::min(f.wake_lateness, Us{10ms});
   for (Capacity& each : f.capacities)
     each.entries = std::max(each.entries, std::size_t{2} * (Faults::sessions + f.bystanders));
   f.floods = std::max(f.floods, 2U);

@@ -231,7 +231,9 @@ void Cluster::writes_in_real_time() {
 }
 
 void Cluster::loads_in_stampedes() {
-  const bool is_narrow = faults_.bytes_per_s != 0 && faults_.bytes_per_s < 200'000;
+  // Large values can fill a narrow link long after the members agree.
+  const bool is_narrow =
+      faults_.bytes_per_s != 0 && faults_.bytes_per_s < 200'000 && faults_.value_bytes_max > 20'000;
   if (is_narrow || faults_.wake_lateness > 10ms || faults_.dial_only + faults_.protocol_5 != 0) return;
   leases_.expect_promptness();
   world_.is_source_down = false;
