@@ -35,12 +35,13 @@ PRECOMPILED = {
     "libgeolru_internal.a": "lib/cache_impl.hpp",
     "libsim.a": "demo/sim/world/world.hpp",
     "geolru-node": "demo/node/node.hpp",
-    "test_crdt": "tests/crdt/support.hpp",
-    "test_crdt_threads": "tests/support/catch.hpp",
-    "test_gossip": "tests/gossip/helpers.hpp",
-    "test_lib": "tests/support/catch.hpp",
-    "test_transport": "tests/gossip/transport_nodes.hpp",
-    "test_wire": "tests/support/catch.hpp",
+    "libcases_crdt.a": "tests/crdt/support.hpp",
+    "libcases_crdt_threads.a": "tests/support/catch.hpp",
+    "libcases_gossip.a": "tests/gossip/helpers.hpp",
+    "libcases_lib.a": "tests/support/catch.hpp",
+    "libcases_sim.a": "tests/support/catch.hpp",
+    "libcases_transport.a": "tests/gossip/transport_nodes.hpp",
+    "libcases_wire.a": "tests/support/catch.hpp",
 }
 
 
@@ -131,6 +132,7 @@ class Tree:
             with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
                 objects = list(pool.map(lambda unit: self.object(*unit), units))
             output.parent.mkdir(exist_ok=True)
+            shutil.copy(BUILD / "tests/source_folder.txt", output.parent)  # For tests/support/paths.hpp.
             tool("clang++", *(["-fuse-ld=lld"] if shutil.which("ld.lld") else []), "-s", "-o", output, *objects, *libraries)
             self.linked[name] = units
         return output

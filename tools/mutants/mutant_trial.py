@@ -7,6 +7,7 @@ import collections
 import contextlib
 import functools
 import hashlib
+import itertools
 import json
 import math
 import os
@@ -17,11 +18,11 @@ import subprocess
 import sys
 from xml.etree import ElementTree
 
-from mutant_build import BUILD, OBJECTS, SOURCE, WORK, Tree, recipe, text_of
+from mutant_build import BUILD, OBJECTS, SOURCE, TOP, WORK, Tree, recipe, text_of
 
-SUITES = ("tests/test_crdt", "tests/test_crdt_threads", "tests/test_gossip")
+SUITES = ("tests/test_crdt", "tests/test_crdt_threads", "tests/test_gossip", "tests/test_sim")
 SEEDS_AT_ONCE = 10
-CATCHERS = WORK / "catchers.json"  # by rule, the case that caught its mutant last
+KILLERS = TOP / "tools/mutants/killers.json"  # By rule, the suite, file and name of the case that fails without it.
 
 Case = collections.namedtuple("Case", "suite file name seconds")
 
@@ -62,7 +63,7 @@ def cases_of(suite):
     report = OBJECTS / f"{hashlib.sha1(program.read_bytes()).hexdigest()}.xml"
     if not report.is_file():
         draft = WORK / "report.xml"
-        if run([program, "--reporter", "xml", "--durations", "yes", "--out", draft, "~[slow]~[.]"], 600):
+        if run([program, "--reporter", "xml", "--durations", "yes", "--out", draft, "~[slow]~[campaign]~[.]"], 600):
             sys.exit(f"{suite} fails without any change: see {draft}")
         draft.rename(report)
     return [Case(suite, os.path.relpath(case.get("filename"), SOURCE), case.get("name"),
@@ -76,6 +77,12 @@ def stems(text):
 
 def escaped(name):
     return re.sub(r'[\\,\[\]"~]', r"\\\g<0>", name)
+
+
+def record_killer(rule: str, case: Case) -> None:
+    killers = json.loads(KILLERS.read_text("utf-8")) | {rule: case[:3]}
+    rows = [f"{json.dumps(name)}: {json.dumps(killers[name])}" for name in sorted(killers)]
+    KILLERS.write_text("{\n" + ",\n".join(rows) + "\n}\n", "utf-8")
 
 
 class Trial:
@@ -110,11 +117,12 @@ class Trial:
         return None if passed else ", ".join(tests)
 
     def by_a_case(self):
-        catchers = json.loads(CATCHERS.read_text()) if CATCHERS.is_file() else {}
-        for case in self.likeliest_first(catchers.get(self.rule)):
+        killers = json.loads(KILLERS.read_text("utf-8"))
+        known = [Case(*killers[self.rule], seconds=3)] if self.rule in killers else []
+        for case in itertools.chain(known, self.likeliest_first()):
             if said := self.failure(lambda tree: [tree.program(case.suite, case.file), "--abort", escaped(case.name)],
                                     3 + 20 * case.seconds):
-                CATCHERS.write_text(json.dumps(catchers | {self.rule: case.name}))
+                record_killer(self.rule, case)
                 return f"{case.file}, {case.name!r}" + " (hung)" * (said == "hung")
         return None
 
@@ -126,7 +134,7 @@ class Trial:
                 return f"swarm seed {seed[1]}: {seed[2].strip()[:90]}" if seed else f"swarm seeds {some}: {said[-200:]}"
         return None
 
-    def likeliest_first(self, last_catcher):
+    def likeliest_first(self):
         """All cases that can see the change, by the words they share with the rule for each second they take."""
         cases = [case for suite in SUITES if any(self.mutant.affects(source) for source, _, _ in recipe(suite)[0])
                  for case in cases_of(suite)]
@@ -135,9 +143,9 @@ class Trial:
         def cost(case):
             return (case.seconds + 0.02) / 3 ** len(words & stems(f"{case.name} {case.file}"))
 
-        cases.sort(key=lambda case: (case.name != last_catcher, cost(case)))
+        cases.sort(key=cost)
         if any(self.mutant.affects(case.file) for case in cases):
             # Each file has to be compiled first, so its cases run together.
             files = [case.file for case in cases]
             cases.sort(key=lambda case: files.index(case.file))
-        return cases
+        yield from cases

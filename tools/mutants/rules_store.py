@@ -53,7 +53,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "    row.oldest_stub = Hlc{up_to.raw + 1};\n", "    row.oldest_stub = Hlc{~std::uint64_t{0}};\n"),
     ("GC horizons: what comes too old to be a stub raises one", "crdt/shard/stub_ledger.cpp",
      "  if (joins_stubs) return add_stub(spot, stub);\n  forget_at_once(stub);\n",
-     "  if (joins_stubs) return add_stub(spot, stub);\n  ++stubs_dropped;\n"),
+     "  if (joins_stubs) return add_stub(spot, stub);\n  ++stubs_dropped_;\n"),
     ("GC horizons: so does what is evicted too old to be one", "crdt/shard/shard.cpp",
      "if (!is_kept) return ledger_.forget_at_once(stub);",
      "if (!is_kept) return static_cast<void>(++stubs_dropped_);"),
