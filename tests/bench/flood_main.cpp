@@ -12,8 +12,8 @@
 
 int main(int argc, char**) {
   using namespace std::chrono_literals;
-  constexpr int keys_per_step = 1'000, steps_per_period = 1'000;
-  geolru::Options options{.capacity_bytes = 32 << 20, .listen = "127.0.0.1:0"};
+  constexpr int keys_per_step = 250, steps_per_period = 1'000;
+  geolru::Options options{.capacity_bytes = 8 << 20, .listen = "127.0.0.1:0"};
   if (argc > 1) options.session_keys = {"session:"};
   geolru::Cache writer{options};
   options.seeds = {writer.members().front().address};
