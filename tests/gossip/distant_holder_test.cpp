@@ -69,6 +69,21 @@ struct DistantHolder {
   }
 };
 
+// Seed 10911919.
+TEST_CASE("distant holder: a lost link does not delay a new key on a member that has just started") {
+  DistantHolder regions{2, 0};
+  Wires& wires = regions.wires;
+  Setup setup = joining({regions.near[0], regions.far[0], regions.far[1]}, in_region("near"));
+  setup.engine.copies = 2;
+  Node& young = wires.add(setup);
+  REQUIRE(wires.run_until([&] { return young.engine->health(wires.now(young)).warm; }));
+  wires.cut(young, *regions.far[1]);
+  wires.run(50ms);
+  wires.fetch(young, "new", {.reach = Reach::everywhere, .purpose = FetchRequest::Purpose::rewrite});
+  REQUIRE(wires.run_until([&] { return !young.fetched.empty(); }, 1s));
+  CHECK_FALSE(young.fetched.back().is_unavailable);
+}
+
 TEST_CASE("distant holder: its value is found, although another node of its region freezes or dies",
           "[campaign]") {
   const std::uint64_t seed = GENERATE(0U, 4U);
