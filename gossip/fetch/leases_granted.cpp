@@ -143,15 +143,17 @@ bool Leases::serve(Now now, crdt::KeyHash hash, const Claimant& claimant, const 
   const Ticket up_to = result.kind == LoadResult::Kind::failed ? claimant.ticket : claimant.round_ticket;
   const bool sends_result =
       held ? result.is_answer() && !holds_result : result.kind != LoadResult::Kind::none;
+  const Claim outcome{.hash = hash, .kind = Claim::Kind::result, .round_ticket = up_to, .result = result};
   if (sends_result && up_to != 0) {
-    answer(now, claimant.who,
-           {.hash = hash, .kind = Claim::Kind::result, .round_ticket = up_to, .result = result});
+    answer(now, claimant.who, outcome);
     if (up_to >= claimant.ticket) return true;
   }
   if (!held) return false;
   Claimant offered = claimant;
   if (!holds_result) offered.round_ticket = 0;
   offer_value(now, offered, *std::move(held), false);
+  // If an erase overtakes the offered value, its callers must not wait for yet another load.
+  if (result.kind >= LoadResult::Kind::failed && up_to != 0) answer(now, claimant.who, outcome);
   return true;
 }
 

@@ -234,3 +234,27 @@ TEST_CASE("rounds: the result of a load under another lease is not shared", "[go
     return claim != nullptr && claim->kind == (lease == 4 ? Claim::Kind::result : Claim::Kind::granted);
   }));
 }
+
+// Seed 1007609551.
+TEST_CASE("rounds: a failed load counts although the value that is offered instead was erased", "[claim]") {
+  Wires wires;
+  wires.latency = 10ms;
+  Setup setup;
+  setup.engine.copies = 1;
+  auto& first = wires.add(setup);
+  auto& second = wires.add(joining({&first}, setup));
+  wires.run(5s);
+  const bool first_loads = GENERATE(false, true);
+  auto &loader = first_loads ? first : second, &waiter = first_loads ? second : first;
+  for (auto* node : {&loader, &waiter}) {
+    wires.claim(*node, "k");
+    wires.run(50ms);
+  }
+  wires.set(loader, "k", "v");
+  wires.run(50ms);
+  wires.erase(waiter, "k");
+  wires.end_claim(loader, "k", {.kind = LoadResult::Kind::failed});
+  wires.run(100ms);
+  REQUIRE(waiter.claimed.size() == 1);
+  CHECK(waiter.claimed.back().answer != Claimed::Answer::granted);
+}

@@ -55,7 +55,12 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("fetch: an ask stays open when its fetch ends by another's answer", "gossip/fetch/fetcher.cpp",
      "  if (found) ++stats_.fetches_found;\n",
      "  if (found) ++stats_.fetches_found;\n"
-     "  for (Link& link : links_) link.activity.on_bytes(Silence::suspect_at(link) - timing::takeover_wait);\n"),
+     "  for (Link& link : links_)\n"
+     "    link.activity.on_bytes(Silence::suspect_at(link) - timing::takeover_wait);\n"),
+    ("rounds: a failed load counts although its substitute was erased", "gossip/fetch/leases_granted.cpp",
+     "result.kind >= LoadResult::Kind::failed", "false"),
+    ("distant holder: a lost link does not delay a new key", "gossip/fetch/fetcher_verdict.cpp",
+     "= asks_abroad &&", "="),
     ("fetch: a node whose clock is wrong gives nothing", "gossip/replication/replica.hpp",
      "is_quarantined() ? std::nullopt : store_.give(", "store_.give("),
     # The owners of keys in a region.
