@@ -235,13 +235,27 @@ void Cluster::loads_in_stampedes() {
   const bool is_narrow =
       faults_.bytes_per_s != 0 && faults_.bytes_per_s < 200'000 && faults_.value_bytes_max > 20'000;
   if (is_narrow || faults_.wake_lateness > 10ms || faults_.dial_only + faults_.protocol_5 != 0) return;
+  // Members can also agree while a backlog of expired values is still on its way.
+  const auto is_in_step = [this](NodeId node) {
+    return std::ranges::all_of(world_.members_up(), [&](NodeId other) {
+      const Hlc watermark = crdt::find_stamp(world_.engine(node).watermarks(), world_.store(other).self());
+      return world_.wall(other) - watermark.ms() < 3s;
+    });
+  };
+  if (!std::ranges::all_of(world_.members_up(), is_in_step)) return;
   leases_.expect_promptness();
   world_.is_source_down = false;
   for (int round = 0; round < 3; ++round) {
-    for (const NodeId node : world_.members_up()) load_users_.load(node, "stampede" + std::to_string(round));
+    const LoadCall load{
+        .keys = {"stampede" + std::to_string(round)},
+        .options = {.ttl = faults_.max_ttl},
+        .loader = [this](const std::string&) { return Loaded{World::value(world_.next_write_id(), 0, {})}; },
+        .takes = 400ms,
+        .throws = round == 0};
+    for (const NodeId node : world_.members_up()) get_or_load(world_, node, load);
     world_.pass(300ms);
   }
-  ends_calls_within(Us{faults_.load_max} * 3 + 30s);
+  ends_calls_within(30s);
   world_.is_source_down = true;
 }
 

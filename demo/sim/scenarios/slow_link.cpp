@@ -95,8 +95,7 @@ class SlowLinkCheck final : Watcher {
     const Version erase = world_.version_at(node, world_.hash(key));
     if (erases && !random_.chance(500)) return;
     const std::size_t bytes = random_.pick({100U, 1'000U});
-    if (erases && bytes > crdt::Lane::early_value_bytes_max && world_.now() < unsent_until_)
-      unseen_erases_.insert(erase);
+    if (erases && world_.now() < unsent_until_) unseen_erases_.insert(erase);
     write(node, key, bytes);
   }
 
@@ -190,10 +189,17 @@ class SlowLinkCheck final : Watcher {
     // No watermark covers the writes of the last moment, which anti-entropy brings after the backlog.
     world_.events().after(2 * redial_time + 4s, [=, this, covered = world_.now() - 500ms] {
       for (const Write& write : writes_[ended]) {
-        if (write.deleted && write.made_at < covered && !unseen_erases_.contains(write.version()))
+        if (write.deleted && write.made_at < covered && !is_behind_bulk(write))
           check_arrival(write, "of a writer that has ended has not arrived after 14 s");
       }
     });
+  }
+
+  /// Returns true if the proxy knows only the bulk value that has replaced the erase.
+  bool is_behind_bulk(const Write& erase) {
+    const auto held = world_.store(shape_.regions).peek(erase.hash);
+    return unseen_erases_.contains(erase.version()) && held && held->block &&
+           held->block->value().size() > crdt::Lane::early_value_bytes_max;
   }
 
   Us outage() {
@@ -321,8 +327,7 @@ class SlowLinkCheck final : Watcher {
   std::map<Origin, std::vector<Write>> writes_;
   std::map<std::pair<NodeId, Origin>, std::size_t> covered_;  // Number of `writes_` that a watermark covers.
   std::deque<Write> erases_;                                  // The erases that are being timed.
-  // Erases that were made without a link to the other region, and that a bulk value replaced before any neighbour
-  // had them. Only their writer knows of them, so after its crash they arrive with that value.
+  // Erases that were made without a link to the other region, and replaced before any neighbour had them.
   std::set<Version> unseen_erases_;
   Us unsent_until_{};  // The end of the time without a link.
   std::optional<NodeId> thin_;
