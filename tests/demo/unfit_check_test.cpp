@@ -16,3 +16,7 @@ TEST_CASE("unfit: a full member of a region that returned empty asks the other r
   // Seed 16 needs a distant fetch during the copy. In seed 63, a distant link closes during a checked fetch.
   CHECK(check_unfit(Unfit::empty_region, GENERATE(16U, 63U), nullptr).checked >= 600);
 }
+
+TEST_CASE("unfit: a member that is far behind stands aside", "[sim]") {
+  CHECK_NOTHROW(geolru::sim::check_unfit(geolru::sim::Unfit::slow_member, 1, nullptr));
+}

@@ -168,6 +168,27 @@ TEST_CASE("attributes: a peer of protocol 5 gets no such value by any path", "[a
   }
 }
 
+TEST_CASE("attributes: neighbours of two protocols share no frame with a tagged value", "[attributes]") {
+  Wires wires;
+  auto& node = wires.add(in_region("a", roomy()));
+  const auto link_with = [&](std::uint32_t version) -> Wires::Stranger& {
+    auto& peer = wires.stranger(node);
+    Hello hello = hello_of(wires, node, Origin{70 + version});
+    hello.region = "a";
+    hello.version = version;
+    wires.say(peer, hello);
+    wires.say(peer, Digest{.request = Request::catch_up, .role = Role::member});
+    return peer;
+  };
+  const auto &newer = link_with(protocol_version), &older = link_with(5);
+  wires.run(300ms);
+  set_tagged(wires, node, "tagged", 1);
+  wires.run(300ms);
+  CHECK(heard(newer, has_any_value));
+  CHECK(heard(older, is_a<ReceivedRecords>));
+  CHECK_FALSE(heard(older, has_any_value));
+}
+
 TEST_CASE("attributes: a claim for a peer of protocol 5 loses its record", "[attributes]") {
   const crdt::Outgoing record{{}, crdt::BlockRef{crdt::Block::make("k", "v", false, "\1aaaaa")}};
   const Message withheld =

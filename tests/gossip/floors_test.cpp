@@ -171,3 +171,30 @@ TEST_CASE("resync: a relay passes on no watermark for a part that it has not rel
   CHECK(wires.run_until([&] { return takes_ask(writer, Request::catch_up); }, 1s));
   CHECK((closed_at(neighbour, hello.origin) < written || wires.get(neighbour, "k") == "v"));
 }
+
+TEST_CASE("danger: a catch-up is not ended if another writer's stub was dropped under it", "[resync]") {
+  Setup setup = roomy();
+  setup.store.shards = 32;
+  setup.store.stub_slots = 0;
+  setup.store.stub_age_min = 0ms;
+  Wires wires;
+  auto& node = wires.add(setup);
+  fill(wires, node);
+  auto& peer = wires.stranger(node);
+  wires.say(peer, unpaced_hello_of(wires, node));
+  wires.say(peer, Digest{.request = Request::catch_up});
+  const WallMs wall = wires.wall(node);
+  for (int i = 0; i < 100; ++i) {
+    const Hlc at = node.store->clock().tick(wall);
+    node.store->apply(
+        {.meta = {node.store->hash("gone" + std::to_string(i)), {at, Dialogue::third}, at, 60'000, true}},
+        node.store->clock().admit(at, wall).value(), {}, wall);
+  }
+  REQUIRE_FALSE(node.store->gc_horizons().empty());
+  wires.run(100ms);
+  CHECK_FALSE(heard(peer, [](const Received& message) {
+    const auto* const heartbeat = std::get_if<Heartbeat>(&message);
+    return heartbeat != nullptr && heartbeat->complete;
+  }));
+  CHECK(takes_ask(peer, Request::stopped));
+}

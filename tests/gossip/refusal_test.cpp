@@ -251,3 +251,23 @@ TEST_CASE_METHOD(Dialogue, "refusal: an ingress passes on a close only as far as
   wires.run(1s);
   CHECK(told_closed(hello.origin) == counted);
 }
+
+TEST_CASE("refusal: the heartbeat that shows a corrected clock releases what is held back", "[refusal]") {
+  Wires wires;
+  auto& node = wires.add();
+  auto& peer = wires.stranger(node);
+  wires.say(peer, unpaced_hello_of(wires, node));
+  wires.say(peer, Digest{.request = Request::catch_up});
+  const auto show_clock = [&](Ms error) {
+    const auto ping = static_cast<std::uint64_t>(wires.steady.time_since_epoch().count());
+    wires.say(peer, Heartbeat{.wall = wires.wall(node) + error, .pong = ping});
+    wires.run(10ms);
+  };
+  wires.run(250ms);
+  show_clock(-10min);
+  wires.set(node, "k", "v");
+  wires.run(10ms);
+  REQUIRE(node.stats().records_out == 0);
+  show_clock(0ms);
+  CHECK(node.stats().records_out == 1);
+}

@@ -229,3 +229,20 @@ TEST_CASE("encoding: what goes to many links is encoded once", "[window]") {
   CHECK(left.frames_out - calm.frames_out >= 6);
   CHECK(left.encodings - calm.encodings <= left.frames_out - calm.frames_out - 5);
 }
+
+TEST_CASE("pacing: a relay that is stuck gets no more records until it is heard", "[window]") {
+  Wires wires;
+  auto& node = wires.add(in_region("a"));
+  auto& relay = wires.add(joining({&node}, in_region("b")));
+  wires.run(5s);
+  wires.stall(relay, node);
+  wires.set(node, "first", "v");
+  wires.run(2s);
+  wires.set(node, "second", "v");
+  wires.run(500ms);
+  CHECK(wires.get(relay, "first") == "v");
+  CHECK(wires.get(relay, "second") == "-");
+  wires.stall(relay, node, false);
+  wires.run(500ms);
+  CHECK(wires.get(relay, "second") == "v");
+}

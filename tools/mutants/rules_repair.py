@@ -115,7 +115,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("pushes: orphan writes that arrived during the scan do not count as sent",
      "gossip/replication/streams/sender_scans.cpp",
      "  Heartbeat end{",
-     "  const bool is_push = scans_[link].is_push;\n"
+     "  const bool is_push = scans_[link].kind == CatchUpKind::push;\n"
      "  pushes_.on_begin(link, orphans(now), is_push ? watermarks_.all() : Stamps{}, is_push);\n"
      "  Heartbeat end{"),
     ("watermarks: a clock far ahead vouches for nobody else", "gossip/replication/streams/receiver.cpp",
@@ -137,7 +137,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("resync: there is none for a GC horizon of the node's own writes",
      "gossip/replication/repair/catch_up_client.cpp",
      "replica_.unsafe_up_to(link.progress.gc_horizons())",
-     "unsafe_up_to(link.progress.gc_horizons(), watermarks_.all())"),
+     "unsafe_up_to(link.progress.gc_horizons(), cluster_.watermarks.all())"),
     ("resync: its end drops nothing for a GC horizon of the node's own writes",
      "gossip/replication/repair/resync.cpp",
      "replica_.unsafe_up_to(promised.gc_horizons)",
