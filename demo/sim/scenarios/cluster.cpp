@@ -180,6 +180,8 @@ void Cluster::loses_and_repairs(unsigned slots) {
   // now.
   const Us timeout = Us{faults_.gossip_interval} * 600;
   Random random{faults_.seed};
+  // Audits skip the slots below a GC horizon, and horizons rise until the last stubs have aged and been acknowledged.
+  if (slots != 0) world_.pass(faults_.stub_age_min + 20s);
   // A member with few stubs may have forgotten all earlier writes.
   if (slots != 0 && slots_to_lose(timeout * 2).empty()) {
     world_.set(0, "lock:audited", faults_.max_ttl);
