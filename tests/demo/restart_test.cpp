@@ -282,12 +282,14 @@ TEST_CASE("restart: nodes that return one after another catch up from the first,
   run(3s);
   for (int i = 0; i < 150; ++i) world.set(i % 3, "kept" + std::to_string(i), 1h), run(5ms);
   run(3s);
+  // In the longer gap, the first node's acknowledgement comes to count for its whole region.
+  const Us gap = GENERATE(3s, 15s);
   for (NodeId node = 0; node < far; ++node)
-    is_frozen ? world.pause(node, world.now() + 26s + node * 3s) : world.leave(node);
+    is_frozen ? world.pause(node, world.now() + 26s + node * gap) : world.leave(node);
   for (int i = 0; i < 1'000; ++i) world.erase(far, "other" + std::to_string(i)), run(25ms);
   for (NodeId node = 0; node < far; ++node) {
     if (!is_frozen) world.start(node);
-    run(3s);
+    run(gap);
   }
   run(10s);
   REQUIRE(world.store(far).stats().stubs_dropped > 500);

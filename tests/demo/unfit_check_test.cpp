@@ -17,6 +17,7 @@ TEST_CASE("unfit: a full member of a region that returned empty asks the other r
   CHECK(check_unfit(Unfit::empty_region, GENERATE(16U, 63U), nullptr).checked >= 600);
 }
 
-TEST_CASE("unfit: a member that is far behind stands aside", "[sim]") {
-  CHECK_NOTHROW(geolru::sim::check_unfit(geolru::sim::Unfit::slow_member, 1, nullptr));
+TEST_CASE("unfit: callers leave a member that is far behind or misses its neighbours", "[sim]") {
+  const Unfit fault = GENERATE(Unfit::slow_member, Unfit::slow_sender, Unfit::pair_cut, Unfit::lone_member);
+  CHECK(check_unfit(fault, GENERATE(0U, 1U), nullptr).checked >= 600);
 }
