@@ -379,6 +379,22 @@ TEST_CASE("restart: after a long stop, kept values return once they are confirme
   CHECK_FALSE(r.serves(0));
 }
 
+// Seed 511954633.
+TEST_CASE("restart: a clock that is set forward during a restart makes no witness", "[sim]") {
+  Restarts r{2};
+  r.close(0);
+  r.erase_on(1);
+  r.world.crash(1);
+  r.run(10s);
+  for (const NodeId node : {2, 3}) r.world.set_clock(node, -60s, 0);
+  r.start({2, 3}, 3s);
+  r.close(2);
+  for (const NodeId node : {2, 3}) r.world.set_wall(node, 0s, 0);
+  r.start({2}, 3s);
+  r.start({0});
+  CHECK(r.reports_unconfirmed(0));
+}
+
 TEST_CASE("restart: a late member costs its peers no value, and gets its share back", "[sim]") {
   Restarts r{2, 1, {}, 2};
   r.erase_on(1);

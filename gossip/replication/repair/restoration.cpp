@@ -197,7 +197,9 @@ void Restoration::release_above(Hlc withheld) {
 void Restoration::confirm(Now now, const Words& how) {
   outbox_.log(now, Severity::info, Topic::snapshot, "confirmed", "the snapshot is confirmed: ", how);
   release_above({});
-  if (restored().witness_since) learn_witness(started_.steady - (started_.wall - *restored().witness_since));
+  // The downtime is left out, because a clock that was set forward meanwhile would make it seem longer.
+  if (const auto since = restored().witness_since)
+    learn_witness(started_.steady - (restored().down_since - *since));
   unconfirmed_.reset();
   timers_.stop(Timer::restoration);
   ++revision_;
@@ -208,7 +210,10 @@ void Restoration::confirm_if_all_returned(Now now) {
   // The seeds may lead to nodes that this node never knew, and that have written meanwhile.
   const bool awaits_seeds = !options_.seeds.empty() && !unconfirmed_->has_caught_up &&
                             now.steady - started_.steady < options_.connect_timeout;
-  if (!awaits_seeds) confirm(now, Words{"no former member is missing"});
+  if (awaits_seeds) return;
+  // No peer can attest this downtime, so the clock has to.
+  if (restored().witness_since) learn_witness(started_.steady - (started_.wall - *restored().witness_since));
+  confirm(now, Words{"no former member is missing"});
 }
 
 // -- Testimony ---------------------------------------------------------------------------------------
