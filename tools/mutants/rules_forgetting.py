@@ -13,7 +13,7 @@ RULES: list[tuple[str, str, str, str, list[str]]] = [
     ("a region that has acknowledged nothing needs all", "gossip/liveness/absences.cpp",
      "each.is_guessed ?", "false ?", ["a member starts between"]),
     ("a peer needs stubs from before its start", BACKLOG, "std::min(stamp, theirs);",
-     "std::min(stamp, std::max(theirs, Hlc::at(links[i].second->peer().began - provisional_for)));",
+     "std::min(stamp, std::max(theirs, Hlc::at(link->peer().began - provisional_for)));",
      ["a new member's slow clock", "a new peer has copied"]),
     ("beside a wrong clock, ended writers count again", BACKLOG, "!has_wrong_clock && ", "",
      ["a new member's slow clock"]),

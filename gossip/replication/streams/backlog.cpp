@@ -89,7 +89,7 @@ Stamps Backlog::acknowledged_by_all(Hlc needed) {
   const auto& links = links_.established();
   Stamps all = cluster_.watermarks.all();
   if (!links.empty()) learn_stamps(all, links.front().second->progress.watermarks().sorted());
-  std::vector<bool> needs_report(links.size());
+  std::set<const Link*> behind;
   for (auto& [origin, stamp] : all) {
     if (cluster_.watermarks.is_forgotten(origin)) continue;
     const Hlc watermark = cluster_.watermarks.of(origin);
@@ -101,15 +101,14 @@ Stamps Backlog::acknowledged_by_all(Hlc needed) {
       if (cluster_.absences.regions().at(region).lacks_link())
         stamp = std::min(stamp, crdt::find_stamp(report, origin));
     }
-    for (std::size_t i = 0; i < links.size(); ++i) {
-      const Hlc theirs = links[i].second->progress.watermarks().find(origin);
+    for (const auto& [peer, link] : links) {
+      const Hlc theirs = link->progress.watermarks().find(origin);
       stamp = std::min(stamp, theirs);
-      if (theirs < std::min(watermark, needed)) needs_report[i] = true;
+      if (theirs < std::min(watermark, needed)) behind.insert(link);
     }
   }
-  for (std::size_t i = 0; i < links.size(); ++i) {
-    if (needs_report[i] && digests_.has_heard(*links[i].second))
-      digests_.send_note(*links[i].second, Request::report);
+  for (const auto& [peer, link] : links) {
+    if (behind.contains(link) && digests_.has_heard(*link)) digests_.send_note(*link, Request::report);
   }
   return all;
 }
