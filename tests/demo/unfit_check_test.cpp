@@ -19,5 +19,7 @@ TEST_CASE("unfit: a full member of a region that returned empty asks the other r
 
 TEST_CASE("unfit: callers leave a member that is far behind or misses its neighbours", "[sim]") {
   const Unfit fault = GENERATE(Unfit::slow_member, Unfit::slow_sender, Unfit::pair_cut, Unfit::lone_member);
-  CHECK(check_unfit(fault, GENERATE(0U, 1U), nullptr).checked >= 600);
+  CHECK(
+      check_unfit(fault, GENERATE_COPY(range(0U, fault == Unfit::lone_member ? 8U : 2U)), nullptr).checked >=
+      600);
 }
