@@ -34,10 +34,6 @@ class Digests : Component {
   /// watermarks by position although the two nodes have no agreed list of origins.
   [[nodiscard]] bool on_digest(Now now, Link& link, const Digest& digest);
   [[nodiscard]] bool has_heard(const Link& link) const { return states_[link].has_heard; }
-  /// Returns true unless the peer's digests show that it has no snapshot which waits for a catch-up.
-  [[nodiscard]] bool may_be_restored(const Link& link) const {
-    return !has_heard(link) || restoration_.is_unconfirmed(link);
-  }
 
  private:
   /// What the peer has been sent, so that the next digest holds only the changes.
