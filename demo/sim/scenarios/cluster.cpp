@@ -233,9 +233,8 @@ void Cluster::writes_in_real_time() {
 }
 
 void Cluster::loads_in_stampedes() {
-  // Large values can fill a narrow link long after the members agree.
-  const bool is_narrow =
-      faults_.bytes_per_s != 0 && faults_.bytes_per_s < 200'000 && faults_.value_bytes_max > 20'000;
+  // Members still copy values after they agree, and one value must not delay a lease's messages beyond 20 ms.
+  const bool is_narrow = faults_.bytes_per_s != 0 && faults_.value_bytes_max > faults_.bytes_per_s / 50;
   if (is_narrow || faults_.wake_lateness > 10ms || faults_.dial_only + faults_.protocol_5 != 0) return;
   // Members can also agree while a backlog of expired values is still on its way.
   const auto is_in_step = [this](NodeId node) {
