@@ -272,7 +272,7 @@ void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
           ", because the cache was written while it closed; stop all writes before calling close()");
     } catch (const std::exception& failure) {
       log(Severity::error, "cannot save the snapshot in ", Quoted{path_}, ": ",
-          std::string_view{failure.what()}, ". The entries of this run are lost");
+          std::string_view{failure.what()}, ". The entries that no peer holds are lost");
     }
   } catch (const std::bad_alloc&) {
     // Only the log line is lost.

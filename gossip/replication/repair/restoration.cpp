@@ -107,7 +107,7 @@ void Restoration::add_to(Health& health, Now now) const {
       runs_missing(now) == 0
           ? Words{"from the members that have come back; wait for that"}
           : Words{runs_missing(now), " more former members have come back from their snapshots; start those"},
-      ", or set serve_unconfirmed_snapshot",
+      ". If one has saved none, set serve_unconfirmed_snapshot, and a snapshot_max_age above the downtime",
       delays_warmth(now)
           ? Words{". While its seeds time out, this node is not warm, for up to snapshot_max_age"}
           : Words{});
@@ -197,7 +197,7 @@ void Restoration::release_above(Hlc withheld) {
 void Restoration::confirm(Now now, const Words& how) {
   outbox_.log(now, Severity::info, Topic::snapshot, "confirmed", "the snapshot is confirmed: ", how);
   release_above({});
-  // The downtime is left out, because a clock that was set forward meanwhile would make it seem longer.
+  // The time as a witness excludes the downtime, which a clock that was set forward meanwhile would exaggerate.
   if (const auto since = restored().witness_since)
     learn_witness(started_.steady - (restored().down_since - *since));
   unconfirmed_.reset();
