@@ -103,8 +103,13 @@ void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems)
   if (!cluster_.lifecycle.is_ready(now)) return;
   std::vector<const Member*> unreachable = cluster_.peers.running_members();
   std::erase_if(unreachable, [&](const Member* member) {
+    if (cluster_.peers.state_of(now, member->origin) != PeerState::unreachable) return true;
+    const auto is_restart = [&](const auto& row) {
+      return row.second.name == member->name && row.second.region == member->region &&
+             row.second.began > std::max(member->began, cluster_.watermarks.of(member->origin).ms());
+    };
     const bool is_new = !Silence{now.wall - member->began}.is_lost();
-    return is_new || cluster_.peers.state_of(now, member->origin) != PeerState::unreachable;
+    return is_new || (member->address.empty() && std::ranges::any_of(cluster_.membership.all(), is_restart));
   });
   if (unreachable.empty()) return;
   const Member& first = *unreachable.front();

@@ -51,6 +51,26 @@ TEST_CASE("health: a node is ready when its catch-up ends, and stays so when it 
   CHECK(codes_of(wires, node).empty());
 }
 
+TEST_CASE("health: a member that only dials is unreachable until its name restarts", "[health]") {
+  Wires wires;
+  auto& seed = wires.add({});
+  const auto start = [&](const std::string& name) -> auto& {
+    return wires.add(joining({&seed}, {.engine = {.name = name}}), Wires::Listens::no);
+  };
+  auto& crashed = start("worker");
+  wires.run(1s);
+  start("worker");
+  wires.run(5s);
+  wires.cut(seed, crashed);
+  wires.run(1s);
+  start("another");
+  wires.run(15s);
+  CHECK(codes_of(wires, seed) == Codes{"member_unreachable"});
+  start("worker");
+  wires.run(1s);
+  CHECK(codes_of(wires, seed).empty());
+}
+
 TEST_CASE("health: without a link a node is ready after connect_timeout", "[health]") {
   Wires wires;
   auto& node = wires.add({.engine = {.seeds = {"10.9.9.9:7400"}}});
