@@ -33,10 +33,8 @@ Whereabouts Fetcher::locate(Now now, const Waiter& waiter, Fetching* fetching) {
   const auto is_distant_denial = [&](const Fetching::Attempt& attempt) {
     return attempt.source.distance != within_region && attempt.answered && links_.find(attempt.source.link);
   };
-  // A member that has forgotten nothing asks no other region for an unknown key, and so needs no link there.
-  const bool asks_abroad =
-      *wanted != crdt::Version{} || !replica_.gc_horizons().empty() || cluster_.lifecycle.awaits_copy(now);
-  const bool awaits_link = asks_abroad && waiter.radius == Ms::max() && sources_.expects_distant_link(now) &&
+  const bool awaits_link = !sources_.is_new_key(now, *wanted) && waiter.radius == Ms::max() &&
+                           sources_.expects_distant_link(now) &&
                            std::ranges::none_of(fetching->attempts, is_distant_denial);
   // A member that is starting or far behind may lack even the stub of a key that exists.
   const bool has_value = *wanted != crdt::Version{} || fetching->question.has_stub() ||

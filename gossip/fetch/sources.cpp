@@ -70,16 +70,13 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
     }
   }
   add(links_.with(version.origin));
-  // Without GC horizons, this node has never forgotten a write early, so after its first copy it knows every key.
-  // Asking another region or a silent neighbour for an unknown key is then pointless.
-  const bool knows_keys =
-      version == crdt::Version{} && replica_.gc_horizons().empty() && !cluster_.lifecycle.awaits_copy(now);
+  const bool is_new = is_new_key(now, version);
   // Adds all neighbours if the region has at most `copies` nodes, because each then owns every key.
   for (const auto& [origin, link] : links_.established()) {
-    const bool is_pointless = knows_keys && !has_stalled && !is_heard(now, link);
+    const bool is_pointless = is_new && !has_stalled && !is_heard(now, link);
     if (!owners && options_.copies != 0 && link->is_near() && !is_pointless) add(link);
   }
-  if (knows_keys) return order;
+  if (is_new) return order;
   // Lists `nearest` and `nearest_large` even if they cannot be asked now. Otherwise an atomic call could
   // conclude that the value is lost while one of them holds it.
   const auto any = [](const Link&) { return true; };

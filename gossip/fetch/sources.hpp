@@ -34,6 +34,12 @@ class Sources : Component {
   /// `has_stalled`, the neighbours only seem silent, because this node has not read from them.
   [[nodiscard]] std::vector<Source> rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace,
                                          bool has_stalled);
+  /// Returns true for an unknown key if this node has its first copy and has forgotten no write early. It then knows
+  /// every key, so asking another region or a silent neighbour is pointless.
+  [[nodiscard]] bool is_new_key(Now now, crdt::Version version) const {
+    return version == crdt::Version{} && replica_.gc_horizons().empty() &&
+           !cluster_.lifecycle.awaits_copy(now);
+  }
   /// Returns the link to a source, or null if that peer cannot give this version now.
   [[nodiscard]] Link* usable(Now now, LinkId source, crdt::Version version);
   /// Returns false if the peer's value of this version may be stale, so that this node would reject it.

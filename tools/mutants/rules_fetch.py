@@ -60,7 +60,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("rounds: a failed load counts although its substitute was erased", "gossip/fetch/leases_granted.cpp",
      "result.kind >= LoadResult::Kind::failed", "false"),
     ("distant holder: a lost link does not delay a new key", "gossip/fetch/fetcher_verdict.cpp",
-     "= asks_abroad &&", "="),
+     "= !sources_.is_new_key(now, *wanted) &&", "="),
     ("fetch: a node whose clock is wrong gives nothing", "gossip/replication/replica.hpp",
      "is_quarantined() ? std::nullopt : store_.give(", "store_.give("),
     # The owners of keys in a region.
