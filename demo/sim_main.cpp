@@ -197,7 +197,7 @@ int run_story(Arguments& arguments) {
   return run_plan(arguments);
 }
 
-/// A problem ends with the command that replays it.
+/// Prints a failure. Its text ends with the command that replays the seed, to which this adds the mode.
 void print_problem(const Outcome& outcome, const Arguments& arguments) {
   std::cout << "seed " << outcome.seed << ' ' << outcome.problem << (arguments.is_quick ? " --quick\n" : "\n")
             << std::flush;

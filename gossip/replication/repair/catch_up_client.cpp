@@ -101,8 +101,7 @@ void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
 }
 
 void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
-  if (digest.requests < requests_[link].count)
-    return;  // The peer stopped before it saw this node's last request.
+  if (digest.requests < requests_[link].count) return;  // The peer had not yet seen the last request.
   link.streams.on_inbound_ended();
   turns_.on_ended(now, link, /*is_complete=*/false);
   // Back off if the stream delivered nothing, was a resync, or stopped soon after the previous stream did.

@@ -9,9 +9,7 @@ bool Resync::begin(Now now, const Link& link, Hlc behind) {
   for (const auto& [origin, gc_horizon] : link.progress.gc_horizons()) {
     if (!store_.clock().admit(gc_horizon, now.wall)) return false;
   }
-  run_ = Run{.peer = link.peer().origin,
-             .peer_name = link.peer().name,
-             .peer_region = link.peer().region,
+  run_ = Run{.peer = link.peer(),
              .begun_at = now.steady,
              .with = link.id,
              .up_to = std::max(behind, settled(now)),
@@ -22,8 +20,6 @@ bool Resync::begin(Now now, const Link& link, Hlc behind) {
               ": writes may have been missed and forgotten there");
   return true;
 }
-
-bool Resync::awaits(const Link& link) const { return is_suspended() && run_->peer == link.peer().origin; }
 
 /// Returns the stamp up to which writes are old enough for the peer to forget them. The peer may do so during
 /// a resync, so the resync asks it to confirm all entries up to this stamp, at a few bytes per entry.
@@ -105,8 +101,8 @@ std::optional<Resync::Ended> Resync::drop_some(Now now) {
 }
 
 void Resync::log_dropped(Now now, std::uint64_t values) {
-  outbox_.log(now, Severity::warning, Topic::values_dropped, run_->peer_name, "dropped ", values,
-              " values in a resync with ", Quoted{run_->peer_name}, " in ", Quoted{run_->peer_region},
+  outbox_.log(now, Severity::warning, Topic::values_dropped, run_->peer.name, "dropped ", values,
+              " values in a resync with ", Quoted{run_->peer.name}, " in ", Quoted{run_->peer.region},
               ": that node forgot writes before this node had them, so the values may be stale. Expect more "
               "misses. If this recurs, check the links of that node or raise its reserve_bytes");
 }

@@ -28,7 +28,9 @@ class Resync : Component {
   [[nodiscard]] bool runs_with(const Link& link) const { return run_ && run_->with == link.id; }
   [[nodiscard]] bool ends_with(const Link& link) const { return runs_with(link) && run_->ending; }
   /// Returns true if the resync is suspended, and can resume on this link.
-  [[nodiscard]] bool awaits(const Link& link) const;
+  [[nodiscard]] bool awaits(const Link& link) const {
+    return is_suspended() && run_->peer.origin == link.peer().origin;
+  }
   /// Returns the stamp up to which the peer must confirm its entries.
   [[nodiscard]] Hlc up_to() const { return run_->up_to; }
   /// Returns the tag to put on each entry that the peer confirms.
@@ -75,8 +77,7 @@ class Resync : Component {
     std::uint64_t dropped = 0;  // Number of values dropped so far.
   };
   struct Run {
-    Origin peer = Origin::none;
-    std::string peer_name, peer_region;  // For the log, since the link may be gone by the end.
+    Hello peer;  // A copy, since the link may be gone by the end.
     SteadyMs begun_at{};
     LinkId with{};                     // Empty while the resync is suspended.
     SteadyMs lost_at{};                // When the last link on which the resync made progress was lost.

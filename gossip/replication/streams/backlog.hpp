@@ -64,7 +64,7 @@ class Backlog : Component {
   std::optional<Search> search_;
   std::map<std::string, Stamps> last_reports_;  // By region, the watermarks on the last link that was lost.
   SteadyMs unsettled_at_ = started_at_;  // The start, or the last loss of a needed link to another region.
-  std::deque<std::pair<SteadyMs, Stamps>> tables_{1};  // Past acknowledgements. Only the first has waited.
+  std::deque<std::pair<SteadyMs, Stamps>> tables_{1};  // Past acknowledgements, from the one that counts.
   Table acknowledged_ = std::make_shared<Stamps>(), provisional_;  // For Store::keep_unacknowledged().
   SteadyMs acknowledged_at_{};
 
