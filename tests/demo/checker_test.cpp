@@ -327,7 +327,7 @@ TEST_CASE("checker: a second right to load a key is seen, and a wait past load_w
   Cluster cluster{faults};
   World& world = cluster.world();
   world.events().run_until(6s);
-  LeaseChecker checker{world, cluster.checker(), true};
+  LeaseChecker checker{world, cluster.checker(), cluster.faults().copies, true};
   const KeyHash key = world.hash("k");
   const auto gets_right = [&](NodeId node) {
     const geolru::gossip::ClaimId id{node};
@@ -354,7 +354,7 @@ TEST_CASE("checker: a wait for a third load is seen, and a shared result that is
   Cluster cluster{faults};
   World& world = cluster.world();
   world.events().run_until(6s);
-  LeaseChecker checker{world, cluster.checker(), true};
+  LeaseChecker checker{world, cluster.checker(), cluster.faults().copies, true};
   const KeyHash key = world.hash("k");
   const auto takes_result = [&](std::uint64_t id) {
     return violated([&] { checker.decided(1, Claimed{key, Claimed::Answer::shared, ClaimId{id}}); });

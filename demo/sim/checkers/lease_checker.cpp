@@ -2,6 +2,7 @@
 #include "demo/sim/checkers/lease_checker.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace geolru::sim {
 
@@ -45,7 +46,7 @@ void LeaseChecker::check_grant(NodeId node, const Wait& wait) {
                   "it may load a key that node " + world_.name(holder.node) + " has loaded for " +
                       std::to_string((world_.now() - holder.since).count() / 1'000) + " ms");
   }
-  if (wait.membership && world_.engine(node).owners().size() > 1) ++checked_;
+  if (wait.membership && grantors(node).size() > 1) ++checked_;
   holders.push_back({node, wait.id, world_.now(), wait.membership});
 }
 
@@ -101,6 +102,22 @@ void LeaseChecker::crashing(NodeId node) {
     std::erase_if(leases.holders, [&](const Holder& holder) { return holder.node == node; });
 }
 
+/// Returns the members that the node asks for leases. A region of at most `copies` members divides no keys, and so
+/// names no owners, but it has leases too.
+std::vector<Origin> LeaseChecker::grantors(NodeId node) const {
+  const gossip::Engine& engine = world_.engine(node);
+  std::vector<Origin> members = engine.owners();
+  if (!members.empty() || engine.health(world_.now_at(node)).joining) return members;
+  std::set<Origin> linked{world_.store(node).self()};
+  for (const gossip::Engine::LinkView& link : engine.links()) {
+    const auto peer = world_.network().peer(node, link.id);
+    if (link.live_in && link.live_out && peer && world_.region(*peer) == world_.region(node))
+      linked.insert(link.origin);
+  }
+  if (linked.size() > 1 && linked.size() <= copies_) members.assign(linked.begin(), linked.end());
+  return members;
+}
+
 std::optional<std::size_t> LeaseChecker::membership(std::size_t region) {
   std::optional<std::vector<Origin>> all;
   std::size_t changes = 0;
@@ -111,7 +128,7 @@ std::optional<std::size_t> LeaseChecker::membership(std::size_t region) {
     };
     if (world_.paused(node) || world_.leaving(node) || std::ranges::any_of(world_.members_up(), is_deaf))
       return std::nullopt;
-    auto members = world_.engine(node).owners();
+    auto members = grantors(node);
     if (members.empty() || (all && members != *all)) return std::nullopt;
     all = std::move(members);
     const gossip::EngineStats& stats = world_.engine(node).stats();

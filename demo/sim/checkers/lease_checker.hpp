@@ -17,11 +17,11 @@ namespace geolru::sim {
 class LeaseChecker final : public RuleChecker {
  public:
   /// `is_prompt`: messages within a region take 20 ms at most. Only then can the region count as healthy.
-  LeaseChecker(World& world, const Checker& checker, bool is_prompt)
-      : RuleChecker{world, checker}, is_prompt_{is_prompt} {}
+  LeaseChecker(World& world, const Checker& checker, std::size_t copies, bool is_prompt)
+      : RuleChecker{world, checker}, copies_{copies}, is_prompt_{is_prompt} {}
 
   /// Called once the faults that have delayed messages are over.
-  void expect_promptness() { is_prompt_ = true; }
+  void expect_promptness(bool is_prompt) { is_prompt_ = is_prompt; }
   /// Returns the number of leases that were granted in a healthy region of several members.
   [[nodiscard]] std::uint64_t checked() const { return checked_; }
 
@@ -59,6 +59,7 @@ class LeaseChecker final : public RuleChecker {
   /// Of what the nodes of a region know of each other, and of all links that came and went; nullopt: they do
   /// not agree.
   [[nodiscard]] std::optional<std::size_t> membership(std::size_t region);
+  [[nodiscard]] std::vector<Origin> grantors(NodeId node) const;
 
   /// Of timers, and of what waits for its turn.
   static constexpr Ms late_most{600};
@@ -66,6 +67,7 @@ class LeaseChecker final : public RuleChecker {
   static constexpr Ms overlap_min{100};
   const Ms load_wait = gossip::EngineOptions{}.load_wait;
 
+  const std::size_t copies_;
   bool is_prompt_;
   std::uint64_t checked_ = 0;
   std::map<NodeId, std::deque<Wait>> waits_;                  // by node, in the order of time

@@ -78,7 +78,7 @@ bool is_prompt(const Faults& f) {
 Cluster::Cluster(const Faults& faults, std::ostream* out)
     : faults_{faults},
       walls_{world_, checker_, is_wide(faults)},
-      leases_{world_, checker_, is_prompt(faults)},
+      leases_{world_, checker_, faults.copies, is_prompt(faults)},
       transcript_{world_, out} {
   world_.lose_records(faults.records_lost);
   for (NodeSpec& spec : node_specs(faults)) world_.add(std::move(spec));
@@ -233,9 +233,7 @@ void Cluster::writes_in_real_time() {
 }
 
 void Cluster::loads_in_stampedes() {
-  // Members still copy values after they agree, and one value must not delay a lease's messages beyond 20 ms.
-  const bool is_narrow = faults_.bytes_per_s != 0 && faults_.value_bytes_max > faults_.bytes_per_s / 50;
-  if (is_narrow || faults_.wake_lateness > 10ms || faults_.dial_only + faults_.protocol_5 != 0) return;
+  if (faults_.wake_lateness > 10ms || faults_.dial_only + faults_.protocol_5 != 0) return;
   // Members can also agree while a backlog of expired values is still on its way.
   const auto is_in_step = [this](NodeId node) {
     return std::ranges::all_of(world_.members_up(), [&](NodeId other) {
@@ -244,7 +242,10 @@ void Cluster::loads_in_stampedes() {
     });
   };
   if (!std::ranges::all_of(world_.members_up(), is_in_step)) return;
-  leases_.expect_promptness();
+  // Members still copy values after they agree, and no value may delay a lease's messages beyond 20 ms.
+  const bool is_narrow = faults_.bytes_per_s != 0 && faults_.value_bytes_max > faults_.bytes_per_s / 50;
+  if (is_narrow) world_.pass(world_.network().set_rate(0) + 5s);
+  leases_.expect_promptness(true);
   world_.is_source_down = false;
   for (int round = 0; round < 3; ++round) {
     const LoadCall load{
@@ -258,6 +259,8 @@ void Cluster::loads_in_stampedes() {
   }
   ends_calls_within(30s);
   world_.is_source_down = true;
+  world_.network().set_rate(faults_.bytes_per_s);
+  leases_.expect_promptness(!is_narrow);
 }
 
 Tally Cluster::checked() const {

@@ -328,6 +328,15 @@ void Network::heal(NodeId from, NodeId to) {
   }
 }
 
+Us Network::set_rate(std::size_t bytes_per_s) {
+  options_.bytes_per_s = bytes_per_s;
+  Us last = events_.now();
+  for (const auto& connection : connections_) {
+    if (connection) last = std::max({last, connection->pipes[0].last_due, connection->pipes[1].last_due});
+  }
+  return last - events_.now();
+}
+
 void Network::set_read_rate(NodeId node, std::size_t bytes_per_s) {
   read_rate_[node] = bytes_per_s;
   // Frames that wait for their reader go by the new rate from here on.

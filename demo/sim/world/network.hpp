@@ -85,6 +85,8 @@ class Network {
   /// Limits the bandwidth of each connection towards the node, in place of NetworkOptions::bytes_per_s; 0: no limit of its own.
   void set_intake(NodeId node, std::size_t bytes_per_s) { intake_[node] = bytes_per_s; }
   [[nodiscard]] bool has_narrow_intake(NodeId node) const { return intake_[node] != 0; }
+  /// Changes NetworkOptions::bytes_per_s. Returns the time until the frames that left at the old rate have arrived.
+  Us set_rate(std::size_t bytes_per_s);
   /// Changes the bandwidth of a line. Requires NetworkOptions::line_bytes_per_s.
   void set_line_rate(std::size_t from_region, std::size_t to_region, std::size_t bytes_per_s) {
     lines_[{from_region, to_region}].bytes_per_s = bytes_per_s;
