@@ -31,6 +31,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "    ++debt.failed_searches;\n", ""),
     ("room: SIEVE's search for a victim meets few entries", "crdt/eviction/sieve.cpp",
      "++spared_ < spared_max", "spared_ < spared_max"),
+    ("order: SIEVE evicts the last writes last", "crdt/eviction/sieve.cpp",
+     "newest_ticks = 32", "newest_ticks = 0"),
     ("stubs: a sweep pays for those that it takes away", "crdt/store/store_core.cpp",
      "std::max(looks, stubs -", "std::max(looks, stubs * 0 + 0 *"),
     ("stubs: young ones stay", "crdt/shard/stub_ledger.cpp",

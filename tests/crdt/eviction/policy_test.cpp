@@ -157,6 +157,16 @@ TEST_CASE("sieve: an entry that was read goes when the hand has come by twice wi
   REQUIRE(met.choose() == read);
 }
 
+TEST_CASE("sieve: the hand spares at most 1,023 read entries in a row", "[eviction]") {
+  Met met{Eviction::sieve};
+  const Index::Cell read = met.add({});
+  for (int count = 1; count <= 1'024; ++count) {
+    read.block()->note_use({.tick = 7, .read = true});
+    met.meet({read}, 100);
+    REQUIRE(static_cast<bool>(met.choose()) == (count == 1'024));
+  }
+}
+
 TEST_CASE("sieve: the last writes go after older unread entries, wherever the hand meets them",
           "[eviction]") {
   Met met{Eviction::sieve};
