@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/commands/table.hpp"
+#include "server/session/decision.hpp"
 
 namespace geolru::server {
 namespace {

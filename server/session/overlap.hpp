@@ -9,6 +9,7 @@
 
 #include "server/keys/client.hpp"
 #include "server/keys/drafts.hpp"
+#include "server/session/fetches.hpp"
 #include "server/session/waits.hpp"
 
 namespace geolru::server {
