@@ -30,6 +30,19 @@ TEST_CASE("key lists: a shorter prefix leaves many earlier ones in the filter", 
   CHECK_FALSE(rules.keeps("100001:session"));
 }
 
+TEST_CASE("key lists: an arriving kept value displaces entries that are read here", "[key_rules]") {
+  StoreOptions options{.capacity_entries = 10, .shards = 1};
+  options.key_rules.add("session", KeyRule::none);
+  Store store{options, Origin{1}};
+  for (int i = 0; i < 10; ++i) {
+    store.set(std::to_string(i), "v", Ms{60'000}, at(0));
+    REQUIRE(store.get(std::to_string(i), at(0)));
+  }
+  for (const char* key : {"page", "session"}) deliver(store, put_of(key, "v", hlc(1), Origin{2}), at(1));
+  CHECK_FALSE(store.get("page", at(1)));
+  CHECK(store.get("session", at(1)));
+}
+
 // Seed 497757065.
 TEST_CASE("key lists: a restart does not prolong the short life of a row", "[key_rules]") {
   StoreOptions options = one_shard();

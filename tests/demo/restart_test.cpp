@@ -4,6 +4,7 @@
 
 #include "demo/sim/checkers/restore_checker.hpp"
 #include "demo/sim/scenarios/swarm.hpp"
+#include "gossip/core/timing.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru;
@@ -142,6 +143,24 @@ TEST_CASE("restart: a peer vouches with what it inherited from nodes that have s
   r.start({2});
   r.world.crash(1);
   r.start({0}, 1s);
+  CHECK(r.serves(0));
+}
+
+TEST_CASE("restart: a linked peer that becomes a witness confirms the snapshot within a round", "[sim]") {
+  Restarts r{2};
+  r.close(0);
+  r.erase_on(1);
+  for (const NodeId node : {0, 2}) {
+    r.world.network().cut(node, 1);
+    r.world.network().cut(1, node);
+  }
+  r.start({2, 0}, Ms{GENERATE(10'000, 12'300, 14'600, 16'900)});
+  REQUIRE_FALSE(r.serves(0));
+  r.world.set(1, "new", 1h);
+  r.world.network().heal(1, 2);
+  r.world.network().heal(2, 1);
+  REQUIRE(r.world.await(30s, 1ms, [&] { return r.world.look_up(2, "new").has_value(); }));
+  r.start({}, gossip::timing::round_interval + 20ms);
   CHECK(r.serves(0));
 }
 

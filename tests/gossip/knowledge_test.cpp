@@ -66,3 +66,11 @@ TEST_CASE("knowledge: rows older than the horizon are forgotten, the others stay
   CHECK(watermarks.all() == Stamps{{b, at(6)}});
   CHECK(Silence{{steady(1), {}}, watermarks, a} == Silence{Ms::max()});
 }
+
+TEST_CASE("knowledge: any bytes of a peer end its unresponsiveness", "[knowledge]") {
+  LinkActivity activity{steady(0)};
+  activity.on_value_requested(steady(10));
+  CHECK(activity.is_unresponsive(steady(60), Ms{50}));
+  activity.on_bytes(steady(60));
+  CHECK_FALSE(activity.is_unresponsive(steady(200), Ms{50}));
+}

@@ -33,7 +33,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      ["sim restart: closing an unconfirmed node"]),
     ("restart: a changed testimony is fetched by another catch-up",
      [(RESTORATION, "peer.revision == peer.merged", "true")],
-     ["sim restart: a whole cluster"]),
+     ["sim restart: a linked peer that becomes"]),
     ("restart: values that nobody confirms are dropped",
      [(RESTORATION, "!store_.drop_withheld(unconfirmed_->dropped_up_to, limits::slots_per_turn_max)",
        "false")],
