@@ -1,6 +1,5 @@
 // server/commands/client.cpp – the subcommands of CLIENT.
 #include <algorithm>
-#include <array>
 #include <sstream>
 
 #include "server/commands/numbers.hpp"
@@ -252,8 +251,8 @@ void client_caching(Call& call) {
 
 }  // namespace
 
-std::span<const Command> client_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> client_commands() {
+  return {
       {"client", -2},
       {"client|help", 2, list_subcommands},
       {"client|id", 2, [](Call& call) { call.reply.integer(call.client.id); }},
@@ -265,8 +264,7 @@ std::span<const Command> client_commands() {
       {"client|setinfo", 4, client_setinfo},
       {"client|tracking", -3, client_tracking},
       {"client|caching", 3, client_caching},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

@@ -216,8 +216,8 @@ void erase_tag(Call& call) {
 
 }  // namespace
 
-std::span<const Command> cluster_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> cluster_commands() {
+  return {
       {"wait", 3, wait_for_regions},
       {"geolru.why", 2, [](Call& call) { call.reply.text(to_string(call.server.cache.why(call.keys[0]))); },
        0, one_key},
@@ -228,8 +228,7 @@ std::span<const Command> cluster_commands() {
       {"geolru.usage", 1, report_usage},
       {"geolru.count", 4, count_in_window, Command::writes},
       {"geolru.erasetag", 2, erase_tag, Command::writes},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

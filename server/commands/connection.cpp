@@ -146,8 +146,8 @@ void discard(Call& call) {
 
 }  // namespace
 
-std::span<const Command> connection_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> connection_commands() {
+  return {
       {"auth", -2, auth, Command::before_auth},
       {"hello", -1, hello, Command::before_auth},
       {"ping", -1, ping, Command::while_subscribed | Command::in_scripts},
@@ -158,8 +158,7 @@ std::span<const Command> connection_commands() {
       {"multi", 1, multi, Command::never_queued},
       {"exec", 1, exec, Command::never_queued},
       {"discard", 1, discard, Command::never_queued},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

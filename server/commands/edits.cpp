@@ -1,6 +1,5 @@
 // server/commands/edits.cpp – the commands that read or change a part of a string, or count with it.
 #include <algorithm>
-#include <array>
 #include <limits>
 
 #include "server/commands/numbers.hpp"
@@ -71,8 +70,8 @@ constexpr Command counting(std::string_view name, int arity, void (*handler)(Cal
 
 }  // namespace
 
-std::span<const Command> edit_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> edit_commands() {
+  return {
       reading("strlen", 2, [](Call& call) { call.reply.integer(text_or(call, "").size()); }),
       reading("getrange", 4, getrange),
       rewriting("append", 3, append),
@@ -82,8 +81,7 @@ std::span<const Command> edit_commands() {
       counting("incrby", 3, [](Call& call) { add(call, call.integer(2)); }),
       counting("decrby", 3, decrby),
       rewriting("incrbyfloat", 3, incrbyfloat),
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

@@ -1,6 +1,5 @@
 // server/commands/hashes.cpp – the commands on hashes. A change decodes the whole hash, and writes it all.
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <random>
 
@@ -167,8 +166,8 @@ void hset(Call& call) { call.reply.integer(set_fields(call)); }
 
 }  // namespace
 
-std::span<const Command> hash_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> hash_commands() {
+  return {
       reading("hget", 3, hget),
       reading("hmget", -3, hmget),
       reading("hgetall", 2, list_fields<true, true>),
@@ -185,8 +184,7 @@ std::span<const Command> hash_commands() {
       changing("hdel", -3, hdel),
       rewriting("hincrby", 4, hincrby),
       rewriting("hincrbyfloat", 4, hincrbyfloat),
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

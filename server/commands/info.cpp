@@ -288,9 +288,9 @@ void command_getkeys(Call& call) {
 
 }  // namespace
 
-std::span<const Command> info_commands() {
+std::vector<Command> info_commands() {
   // Without COMMAND DOCS, redis-cli falls back to its built-in help.
-  static constexpr auto commands = std::to_array<Command>({
+  return {
       {"info", -1, server_info},
       {"role", 1, role},
       {"time", 1, server_time, Command::in_scripts},
@@ -309,8 +309,7 @@ std::span<const Command> info_commands() {
       {"command|help", 2, list_subcommands},
       {"command|info", -2, command_info},
       {"command|list", 2, command_list},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

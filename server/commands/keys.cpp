@@ -1,6 +1,5 @@
 // server/commands/keys.cpp – the commands that erase, expire and copy keys of any type.
 #include <algorithm>
-#include <array>
 
 #include "server/base/databases.hpp"
 #include "server/commands/table.hpp"
@@ -186,8 +185,8 @@ void flush(Call& call, std::string_view name, std::optional<unsigned> database) 
 
 }  // namespace
 
-std::span<const Command> key_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> key_commands() {
+  return {
       {"del", -2, del, Command::writes, many_keys, Need::presence},
       {"unlink", -2, del, Command::writes, many_keys, Need::presence},
       {"exists", -2, exists, Command::reads, many_keys, Need::look},
@@ -210,8 +209,7 @@ std::span<const Command> key_commands() {
       {"memory|usage", -3, memory_usage, Command::reads, {2, 2, 1}, Need::look},
       {"flushdb", -1, [](Call& call) { flush(call, "FLUSHDB", call.client.database); }, Command::writes},
       {"flushall", -1, [](Call& call) { flush(call, "FLUSHALL", std::nullopt); }, Command::writes},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

@@ -1,6 +1,5 @@
 // server/commands/listing.cpp – the commands that list and count keys.
 #include <algorithm>
-#include <array>
 #include <set>
 
 #include "server/base/databases.hpp"
@@ -150,14 +149,13 @@ ScanOptions parse_scan_options(const Call& call, std::size_t first) {
   return options;
 }
 
-std::span<const Command> listing_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> listing_commands() {
+  return {
       {"scan", -2, scan, Command::reads},
       {"keys", 2, keys, Command::reads},
       {"dbsize", 1, dbsize, Command::reads},
       {"randomkey", 1, randomkey, Command::reads},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

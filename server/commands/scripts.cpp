@@ -1,6 +1,5 @@
 // server/commands/scripts.cpp – EVAL and its relatives. The commands of a script edit the drafts of the EVAL,
 // so a script is committed as one change, or not at all.
-#include <array>
 #include <string>
 #include <vector>
 
@@ -117,10 +116,10 @@ void script_kill(Call&) { throw CommandError{"NOTBUSY No scripts in execution ri
 
 }  // namespace
 
-std::span<const Command> script_commands() {
+std::vector<Command> script_commands() {
   constexpr unsigned writes = Command::runs_script | Command::writes;
   constexpr unsigned reads = Command::runs_script | Command::reads;
-  static constexpr auto commands = std::to_array<Command>({
+  return {
       {"eval", -3, eval<Given::source>, writes, counted_keys, Need::rewrite},
       {"evalsha", -3, eval<Given::digest>, writes, counted_keys, Need::rewrite},
       {"eval_ro", -3, eval<Given::source>, reads, counted_keys, Need::read},
@@ -131,8 +130,7 @@ std::span<const Command> script_commands() {
       {"script|help", 2, list_subcommands},
       {"script|kill", 2, script_kill},
       {"script|load", 3, script_load},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

@@ -55,8 +55,8 @@ void list_nobody(Call& call) {
 
 }  // namespace
 
-std::span<const Command> sentinel_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> sentinel_commands() {
+  return {
       {"sentinel", -2},
       {"sentinel|get-master-addr-by-name", 3, while_serving<master_address>},
       {"sentinel|help", 2, list_subcommands},
@@ -65,8 +65,7 @@ std::span<const Command> sentinel_commands() {
       {"sentinel|replicas", 3, list_nobody},
       {"sentinel|sentinels", 3, list_nobody},
       {"sentinel|slaves", 3, list_nobody},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

@@ -234,8 +234,8 @@ std::optional<Lifetime> as_plain_expire(Arguments words) {
   return is_word(words[0], "pexpire") ? plain_lifetime(&in_milliseconds, words[2]) : std::nullopt;
 }
 
-std::span<const Command> string_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> string_commands() {
+  return {
       reading("get", 2, get),
       {"mget", -2, mget, Command::reads | Command::reads_strings, many_keys, Need::read},
       changing("getex", -2, getex),
@@ -248,8 +248,7 @@ std::span<const Command> string_commands() {
       {"psetex", 4, psetex, Command::writes, one_key},
       {"mset", -3, mset, Command::writes, key_value_pairs},
       {"msetnx", -3, msetnx, Command::writes, key_value_pairs, Need::rewrite},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

@@ -3,8 +3,6 @@
 //
 // RESP2 has no push messages. A RESP2 client that caches therefore subscribes a second connection to the
 // first channel, and names that connection in CLIENT TRACKING ON REDIRECT.
-#include <array>
-
 #include "server/commands/table.hpp"
 
 namespace geolru::server {
@@ -67,20 +65,18 @@ void unsubscribe(Call& call) {
 
 }  // namespace
 
-std::span<const Command> subscription_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> subscription_commands() {
+  return {
       {"subscribe", -2, subscribe<&Client::channels>, Command::while_subscribed},
       {"unsubscribe", -1, unsubscribe<&Client::channels>, Command::while_subscribed},
-  });
-  return commands;
+  };
 }
 
-std::span<const Command> pattern_subscription_commands() {
-  static constexpr auto commands = std::to_array<Command>({
+std::vector<Command> pattern_subscription_commands() {
+  return {
       {"psubscribe", -2, subscribe<&Client::patterns>, Command::while_subscribed},
       {"punsubscribe", -1, unsubscribe<&Client::patterns>, Command::while_subscribed},
-  });
-  return commands;
+  };
 }
 
 }  // namespace geolru::server

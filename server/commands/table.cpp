@@ -40,8 +40,8 @@ bool has_subcommands(std::string_view name) {
 }
 
 std::vector<Command> with_groups(std::vector<Command> commands,
-                                 std::initializer_list<std::span<const Command>> groups) {
-  for (const auto group : groups) commands.insert(commands.end(), group.begin(), group.end());
+                                 std::initializer_list<std::vector<Command>> groups) {
+  for (const auto& group : groups) commands.insert(commands.end(), group.begin(), group.end());
   std::ranges::sort(commands, {}, &Command::name);
   return commands;
 }

@@ -126,19 +126,19 @@ struct Command {
 }
 
 // The groups of commands, each in the source of its name.
-[[nodiscard]] std::span<const Command> client_commands();
-[[nodiscard]] std::span<const Command> cluster_commands();
-[[nodiscard]] std::span<const Command> connection_commands();
-[[nodiscard]] std::span<const Command> edit_commands();
-[[nodiscard]] std::span<const Command> hash_commands();
-[[nodiscard]] std::span<const Command> info_commands();
-[[nodiscard]] std::span<const Command> key_commands();
-[[nodiscard]] std::span<const Command> listing_commands();
-[[nodiscard]] std::span<const Command> script_commands();
-[[nodiscard]] std::span<const Command> string_commands();
-[[nodiscard]] std::span<const Command> subscription_commands();
-[[nodiscard]] std::span<const Command> pattern_subscription_commands();
-[[nodiscard]] std::span<const Command> sentinel_commands();
+[[nodiscard]] std::vector<Command> client_commands();
+[[nodiscard]] std::vector<Command> cluster_commands();
+[[nodiscard]] std::vector<Command> connection_commands();
+[[nodiscard]] std::vector<Command> edit_commands();
+[[nodiscard]] std::vector<Command> hash_commands();
+[[nodiscard]] std::vector<Command> info_commands();
+[[nodiscard]] std::vector<Command> key_commands();
+[[nodiscard]] std::vector<Command> listing_commands();
+[[nodiscard]] std::vector<Command> script_commands();
+[[nodiscard]] std::vector<Command> string_commands();
+[[nodiscard]] std::vector<Command> subscription_commands();
+[[nodiscard]] std::vector<Command> pattern_subscription_commands();
+[[nodiscard]] std::vector<Command> sentinel_commands();
 
 /// Adds the last two groups to the table, once and before the first request. They are optional, because some
 /// clients probe a plain server with SENTINEL.
