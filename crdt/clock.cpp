@@ -1,7 +1,5 @@
 #include "crdt/clock.hpp"
 
-#include <algorithm>
-
 namespace geolru::crdt {
 
 Hlc HybridClock::tick(WallMs wall) {

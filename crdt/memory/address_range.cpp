@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <bit>
-#include <cstdint>
 #include <new>
 
 #include "crdt/memory/address_limit.hpp"

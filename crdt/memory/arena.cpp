@@ -1,7 +1,6 @@
 // crdt/memory/arena.cpp – allocates and frees blocks. Compaction is in arena_compaction.cpp.
 #include "crdt/memory/arena.hpp"
 
-#include <algorithm>
 #include <bit>
 #include <cstring>
 #include <new>

@@ -1,8 +1,5 @@
 #include "crdt/memory/block.hpp"
 
-#include <cstring>
-#include <new>
-
 #include "crdt/limits.hpp"
 
 namespace geolru::crdt {

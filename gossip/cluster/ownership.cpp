@@ -1,6 +1,5 @@
 #include "gossip/cluster/ownership.hpp"
 
-#include <algorithm>
 #include <cmath>
 #include <utility>
 

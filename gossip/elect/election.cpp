@@ -1,6 +1,5 @@
 #include "gossip/elect/election.hpp"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 

@@ -1,7 +1,6 @@
 #include "gossip/fetch/fetcher.hpp"
 
 #include <algorithm>
-#include <utility>
 
 namespace geolru::gossip {
 namespace {

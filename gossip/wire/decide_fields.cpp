@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "gossip/wire/columns.hpp"
-#include "gossip/wire/decoding.hpp"
 
 namespace geolru::gossip {
 namespace {

@@ -1,7 +1,6 @@
 // server/commands/hashes.cpp – the commands on hashes. A change decodes the whole hash, and writes it all.
 #include <algorithm>
 #include <cmath>
-#include <random>
 
 #include "server/commands/fields.hpp"
 #include "server/commands/numbers.hpp"

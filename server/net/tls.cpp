@@ -5,7 +5,6 @@
 #include <openssl/ssl.h>
 
 #include <cstring>
-#include <memory>
 #include <stdexcept>
 
 #include "server/base/log.hpp"

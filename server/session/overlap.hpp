@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "server/keys/client.hpp"
 #include "server/keys/drafts.hpp"
 #include "server/session/fetches.hpp"
 #include "server/session/waits.hpp"

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "server/base/databases.hpp"
-#include "server/commands/table.hpp"
 
 namespace geolru::server {
 namespace {

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <chrono>
 
-#include "bindings/python/core/call.hpp"
 #include "bindings/python/core/convert.hpp"
 
 namespace geolru::python {

@@ -2,7 +2,6 @@
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/cluster_state.hpp"
 #include "gossip/replication/repair/restoration.hpp"
 #include "gossip/replication/replica.hpp"

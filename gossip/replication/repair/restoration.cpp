@@ -1,7 +1,6 @@
 #include "gossip/replication/repair/restoration.hpp"
 
 #include <algorithm>
-#include <utility>
 
 namespace geolru::gossip {
 namespace {

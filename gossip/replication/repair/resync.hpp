@@ -3,7 +3,6 @@
 #pragma once
 
 #include <optional>
-#include <string>
 
 #include "gossip/replication/repair/catch_up.hpp"
 #include "gossip/replication/replica.hpp"

@@ -8,7 +8,6 @@
 
 #include <algorithm>
 #include <stdexcept>
-#include <utility>
 
 #include "crdt/hexadecimal.hpp"
 #include "gossip/transport/bounds.hpp"
