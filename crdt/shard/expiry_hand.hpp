@@ -41,6 +41,7 @@ class ExpiryHand {
   }
   /// Called when the index was emptied.
   void reset() { due_ = met_due_ = WallMs::max(); }
+  [[nodiscard]] WallMs due() const { return due_; }
   [[nodiscard]] bool begins_round() const { return round_ == 0; }
   [[nodiscard]] std::uint64_t expirations() const { return expirations_; }
 
@@ -55,11 +56,13 @@ class ExpiryHand {
     return groups == due;
   }
 
+  /// Called before a batch of evictions, and for each dead entry. Lets `take_dead` search again.
+  void expect_dead() { searches_left_ = searches_max; }
   /// Advances until it has removed a dead entry, and returns whether it did. The search distance doubles
-  /// after a success and halves after a failure.
+  /// after a success and halves after a failure. The searches pause after a few failures at the least distance.
   template <typename Reap>
   bool take_dead(WallMs now, Reap reap) {
-    if (now < due_) [[likely]]
+    if (now < due_ || searches_left_ == 0) [[likely]]
       return false;
     const std::size_t groups = index_.size() <= limits::entries_exact ? index_.groups() : dead_reach_;
     for (std::size_t i = 0; i < groups; ++i) {
@@ -67,8 +70,16 @@ class ExpiryHand {
       dead_reach_ = std::min(dead_reach_ * 2, dead_reach_max);
       return true;
     }
+    searches_left_ -= groups == dead_reach_min ? 1 : 0;
     dead_reach_ = std::max(dead_reach_ / 2, dead_reach_min);
     return false;
+  }
+
+  /// Removes the dead entries among `cells`, and returns the others.
+  template <typename Reap>
+  std::span<Index::Cell> without_dead(std::span<Index::Cell> cells, WallMs now, Reap reap) {
+    const auto is_taken = [&](const Index::Cell& cell) { return take_if_dead(cell, reap); };
+    return {cells.begin(), now < due_ ? cells.end() : std::remove_if(cells.begin(), cells.end(), is_taken)};
   }
 
   struct Gathered {
@@ -118,6 +129,7 @@ class ExpiryHand {
  private:
   /// Bounds on the number of groups that an eviction searches for a dead entry, if there may be one.
   static constexpr std::size_t dead_reach_min = 1, dead_reach_max = 32;
+  static constexpr std::size_t searches_max = 3;
   /// Number of entries by which a sample prefetches blocks ahead.
   static constexpr std::size_t blocks_ahead = 24;
 
@@ -125,6 +137,7 @@ class ExpiryHand {
   [[gnu::noinline]] bool take_if_dead(const Index::Cell& cell, Reap reap) {
     const std::optional<WallMs> due = reap(cell);
     if (due) met_due_ = std::min(met_due_, *due);
+    if (!due) expect_dead();
     expirations_ += due ? 0 : 1;
     return !due;
   }
@@ -148,8 +161,9 @@ class ExpiryHand {
   const Index& index_;
   Hand hand_{index_.groups()};
   std::size_t dead_reach_ = dead_reach_max;  // Number of groups that an eviction searches for a dead entry.
-  std::size_t round_ = 0;                    // Number of groups swept in the current round.
-  std::uint64_t tag_erases_swept_ = 0;       // The count of tag erases at the last sweep.
+  std::size_t searches_left_ = searches_max;
+  std::size_t round_ = 0;               // Number of groups swept in the current round.
+  std::uint64_t tag_erases_swept_ = 0;  // The count of tag erases at the last sweep.
   std::uint64_t expirations_ = 0;
 };
 

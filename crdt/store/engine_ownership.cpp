@@ -48,6 +48,7 @@ void EngineStore::own(KeyHash hash, std::optional<unsigned> band) {
   Evictor& evictor = locked.shard.evictor();
   band ? evictor.place(*locked.known.block(), *band, UseOrder::bands)
        : Evictor::protect(*locked.known.block());
+  locked.known.cell.set_skips(0);
   // The neighbour may have released its own copy, so its choice of the owner counts until the next review.
   evictor.copies().mark(*locked.known.block(), false);
   if (!evictor.owns(hash)) evictor.copies().put_off_review();
@@ -76,6 +77,7 @@ bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots, bool will_be_o
       Block& block = *slot.cell.block();
       if (!block.use().read)
         will_be_offered&& block.is_copy() ? evictor.demote(block) : Evictor::protect(block);
+      slot.cell.set_skips(0);
       evictor.copies().mark(block, false);
     }
   });
@@ -86,6 +88,7 @@ void EngineStore::disown(KeyHash hash, bool is_in_use) {
   Block* const block = locked.known.block();
   if (block == nullptr) return;
   if (!is_in_use) block->note_use({.tick = block->use().tick, .read = false});
+  locked.known.cell.set_skips(0);
   locked.shard.evictor().copies().correct(*block);
   locked.shard.evictor().copies().put_off_review();
 }

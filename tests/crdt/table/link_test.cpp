@@ -14,6 +14,7 @@ TEST_CASE("index: a link returns its address with any tag, and matches its place
       const std::uint64_t address = tag << 56 | untagged;
       const std::uint64_t link = Link::to(address, Place{place});
       CHECK(Link::address(link) == address);
+      CHECK(Link::address(link | Link::skips_mask) == address);
       CHECK(Link::may_be_at(link, Place{place}));
       CHECK_FALSE(Link::may_be_at(link, Place{place ^ std::uint64_t{1} << 48}));
       CHECK(Link::has_place_bits(link) == (tag == 0));
