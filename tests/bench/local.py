@@ -15,7 +15,7 @@ SIZES = (100, 1024)
 # Speeds whose measures ask for the same keys of a cache of the same room, which is filled once.
 TOGETHER = (("fill",), ("get", "get_many", "set", "set_many"), ("mix_100_0/zipf", "mix_95_5/zipf", "mix_50_50/zipf"),
             ("mix_100_0/uniform", "mix_95_5/uniform", "mix_50_50/uniform"), ("pour_100_0", "pour_50_50"),
-            ("flood",))
+            ("flood",), ("steady_flood",))
 SPEEDS = tuple(dict.fromkeys(measure.split("/")[0] for group in TOGETHER for measure in group))
 TURNS_PER_ROUND = 4
 BURSTS_KIB = (64, 256, 1024)
@@ -195,7 +195,12 @@ WRITES = (("fill", "fill of an empty cache", None, 0.85, 0.85),
           ("mix_50_50", "50/50, a miss is set", 0.80, 0.90, 0.90),
           ("pour_100_0", "get, set on a miss, twice as many keys as fit", None, 0.85, 0.90),
           ("pour_50_50", "50/50, twice as many keys as fit", None, 0.85, 0.90),
-          ("flood", "only new keys into a full cache", None, 1.3, 1.3))
+          ("flood", "only new keys into a full cache", None, 1.3, 1.3),
+          ("steady_flood", "only new keys, in the steady state", None, 1.2, 1.3))
+# Subject, measure, title and aim of the rows that are not about the plain node.
+OTHER_WRITES = ((OURS, "flood", "only new keys into a full local cache", 0.9),
+                ("geolru-member", "pour_100_0", "get, set on a miss, in the store of one of three members", 1.3),
+                ("geolru-short-ttls", "pour_100_0", "get, set on a miss, with 2 % of short TTLs", None))
 
 
 def write_rows(samples, order, size):
@@ -209,10 +214,9 @@ def write_rows(samples, order, size):
                       limit=median_if_any(samples, one, LIMIT if measure == "set" else FLAT_LRU))
         if samples.has(two, NODE):
             yield calls_of_both(samples, f"{title}, two threads, {what}", two, most)
-    flood = name("flood", order, size)
-    if samples.has(flood, OURS):
-        yield Row(f"only new keys into a full local cache, {what}", "ns", samples.of(flood, OURS),
-                  **against_peers(samples, flood, 0.95, OURS))
+    for subject, measure, title, most in OTHER_WRITES:
+        if samples.has(one := name(measure, order, size), subject):
+            yield Row(f"{title}, {what}", "ns", samples.of(one, subject), **against_peers(samples, one, most, subject))
     one, many = name("set", order, size), name("set_many", order, size)
     if samples.has(many, NODE):
         aims = [Aim("≤ 0.60 × set", samples.ratio(many, NODE, one, NODE), 0.60)] if samples.has(one, NODE) else []

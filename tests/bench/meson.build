@@ -6,8 +6,8 @@ endif
 
 local_sources = files('local/main.cpp', 'local/subject_geolru.cpp', 'local/subject_limit_batch.cpp',
   'local/subject_textbook.cpp', 'local/resident.cpp', 'local/traces.cpp', 'local/worst.cpp',
-  'local/hot_key.cpp', 'local/service.cpp')
-local_deps = [benchmark_dep, lib_dep, sim_dep, threads_dep, xxhash_dep]
+  'local/hot_key.cpp', 'local/service.cpp', 'local/subject_dearer.cpp')
+local_deps = [benchmark_dep, lib_dep, trace_dep, threads_dep, xxhash_dep]
 
 if cpp.has_header('boost/unordered/unordered_flat_set.hpp')
   local_sources += files('local/subject_limit.cpp')
