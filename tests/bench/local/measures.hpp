@@ -5,6 +5,7 @@
 #include <benchmark/benchmark.h>
 
 #include <array>
+#include <chrono>
 #include <compare>
 #include <cstdio>
 #include <map>
@@ -260,8 +261,11 @@ void fill_empty(benchmark::State& state) {
 }
 
 /// Sets of keys that were never set before, into a full cache. The cache has 256 MiB for each million entries of
-/// the plan, or else room for as many entries as geolru holds in that. It is first filled `fillings` times.
-template <Readable C, std::size_t fillings>
+/// the plan, or else room for as many entries as geolru holds in that.
+///
+/// A node reaches its steady state once the stubs from the start of the flood have aged, and leaves that state in a
+/// pause. With `is_steady`, it is therefore flooded for 15 s after each pause.
+template <Readable C, bool is_steady>
 void flood(benchmark::State& state) {
   static std::unique_ptr<C> cache;
   static std::uint64_t count = 0;
@@ -277,7 +281,15 @@ void flood(benchmark::State& state) {
     const std::size_t entries = bytes / (plan.value_bytes + 92);
     cache = std::make_unique<C>(
         Room{.entries = entries, .value_bytes = plan.value_bytes, .tight = true, .bytes_max = bytes});
-    while (count < fillings * entries) set_next();
+    while (count < 2 * entries) set_next();
+  }
+  if constexpr (is_steady && requires { requires C::has_stubs; }) {
+    using Clock = std::chrono::steady_clock;
+    static Clock::time_point last_turn;
+    const auto began = Clock::now();
+    while (began - last_turn > std::chrono::seconds{2} && Clock::now() - began < std::chrono::seconds{15})
+      set_next();
+    last_turn = Clock::now();
   }
   for ([[maybe_unused]] auto _ : state) set_next();
 }
@@ -336,8 +348,8 @@ void register_speed(const Plan& plan, const std::string& name) {
     }
     register_loop<C, Keys::twice>(name, "pour_100_0", false, one_in(0), 1);
     register_loop<C, Keys::twice>(name, "pour_50_50", false, one_in(2), threads);
-    // A node reaches its steady state once the stubs from the start of the flood have aged.
-    for (const auto& [measure, loop] : {std::pair{"flood", &flood<C, 2>}, {"steady_flood", &flood<C, 12>}}) {
+    for (const auto& [measure, loop] :
+         {std::pair{"flood", &flood<C, false>}, {"steady_flood", &flood<C, true>}}) {
       benchmark::RegisterBenchmark((measure + ("/uniform/" + name)).c_str(), loop)
           ->Iterations(static_cast<std::int64_t>(plan.entries / 10))
           ->Threads(1)

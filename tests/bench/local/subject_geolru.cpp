@@ -9,7 +9,7 @@ namespace {
 template <bool replicated>
 class Geolru {
  public:
-  static constexpr bool shared = true, evicts = true, writes = true;
+  static constexpr bool shared = true, evicts = true, writes = true, has_stubs = replicated;
 
   explicit Geolru(const Room& room)
       : cache_{{.capacity_bytes = room.bytes_max != 0 ? room.bytes_max : room.bytes(),
