@@ -58,7 +58,7 @@ class ExpiryHand {
 
   /// Called before a batch of evictions, and for each dead entry. Lets `take_dead` search again.
   void expect_dead() { searches_left_ = searches_max; }
-  /// Advances until it has removed a dead entry, and returns whether it did. The search distance doubles
+  /// Advances until it has removed a dead entry, and returns whether it did. The search distance grows
   /// after a success and halves after a failure. The searches pause after a few failures at the least distance.
   template <typename Reap>
   bool take_dead(WallMs now, Reap reap) {
@@ -67,7 +67,7 @@ class ExpiryHand {
     const std::size_t groups = index_.size() <= limits::entries_exact ? index_.groups() : dead_reach_;
     for (std::size_t i = 0; i < groups; ++i) {
       if (advance(reap) == 0) continue;
-      dead_reach_ = std::min(dead_reach_ * 2, dead_reach_max);
+      dead_reach_ = std::min(dead_reach_ * 8, dead_reach_max);
       return true;
     }
     searches_left_ -= groups == dead_reach_min ? 1 : 0;

@@ -178,6 +178,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "index_.size() <= limits::entries_exact ? index_.size() + 1 : met", "met"),
     ("order: a pool that has run low waits for a larger sample", "crdt/eviction/lru.cpp",
      "sample_min = Pool::surplus + 1;", "sample_min = 1;"),
+    ("cutoff: a large value is followed by a longer search", "crdt/shard/evictor.hpp",
+     "bytes < 3 * average", "bytes < 3'000 * average"),
     ("cutoff: only older entries are victims", "crdt/shard/cutoff.cpp",
      "end += age > limit ?", "end += age > 0 ?"),
     ("cutoff: an entry that expires soon is not skipped", "crdt/shard/cutoff.cpp",

@@ -64,6 +64,15 @@ TEST_CASE_METHOD(Large, "cutoff: unread copies go long before owned entries", "[
   CHECK(held(written - room * 6 / 5, written - room) > room / 5 * 62 / 100);
 }
 
+TEST_CASE("cutoff: many small keys in use stay through a flood of a few large values", "[eviction]") {
+  Store store{{.capacity_bytes = 8 << 20}, Large::self};
+  for (int i = 0; i < 4'000; ++i) store.set(Large::key(i), std::string(200, 'v'), Large::hour, at(0));
+  for (int page = 1; page <= 1'000; ++page) {
+    store.set(Large::key(-page), std::string(32'000, 'v'), Large::hour, at(0));
+    for (int i = 0; page % 20 == 0 && i < 4'000; ++i) REQUIRE(store.get(Large::key(i), at(0)));
+  }
+}
+
 TEST_CASE("cutoff: a few short TTLs leave hardly any expired entry among the live ones", "[eviction]") {
   constexpr int room = 65'536, all = 3 * room;
   Store store{{.capacity_entries = room, .replicated = false, .shards = 2}, Large::self};
