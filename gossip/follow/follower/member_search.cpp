@@ -162,9 +162,9 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
     hang_up();
   } else {
     const std::optional<Contact> earlier = std::exchange(present_, contact_);
-    if (!earlier && !targets().empty()) {
+    if (!earlier && own->serves && !targets().empty()) {
       // The follower has no member yet, and better addresses are untried. Tries those first, and marks this
-      // node as untried so that the search can return to it.
+      // node as untried so that the search can return to it. Two last resorts would never end the round.
       tried_.erase(std::exchange(present_, std::nullopt)->target);
     } else if (!earlier || earlier->hello->origin != hello.origin) {
       timers_.set(Timer::search, now.steady + return_retry.most);
