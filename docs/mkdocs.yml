@@ -47,6 +47,7 @@ nav:
       - Clients and frameworks: server-frameworks.md
       - Applications: applications.md
   - Reference:
+      - Regions: regions.md
       - Configuration: configuration.md
       - Guarantees: guarantees.md
       - Limits: limits.md

@@ -164,6 +164,8 @@ class Engine {
   /// On a follower, returns the wall clock of the member that serves it, as an offset from this node's steady
   /// clock. Returns nullopt if this node is not a follower, or if no member has sent its time yet.
   [[nodiscard]] virtual std::optional<Ms> member_clock() const { return {}; }
+  /// Returns the region of a follower's member if that is a fallback region, or else an empty string.
+  [[nodiscard]] virtual std::string_view host_region() const { return {}; }
   [[nodiscard]] virtual std::size_t followers() const { return {}; }
   /// Returns Stats::cut_tolerance.
   [[nodiscard]] virtual Ms cut_tolerance() const { return limits::ttl_max; }

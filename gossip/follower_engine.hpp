@@ -74,6 +74,7 @@ class FollowerEngine final : public Engine, Component {
   bool is_ready(Now) const override { return following_.is_ready(); }
   std::uint64_t acknowledgements() const override { return following_.updates(); }
   std::optional<Ms> member_clock() const override { return following_.copies().clock_offset(); }
+  std::string_view host_region() const override { return following_.host_region(); }
   std::string_view check() const override { return store_.check(); }
   bool established(LinkId) const override { return true; }
 

@@ -82,6 +82,7 @@ engine_sources = files(
   'decide/deciding.cpp',
   'elect/admission.cpp',
   'elect/election.cpp',
+  'follow/follower/fallback.cpp',
   'follow/follower/follower_copies.cpp',
   'follow/follower/following.cpp',
   'follow/follower/following_calls.cpp',

@@ -1,4 +1,6 @@
 // lib/cache_checked.cpp – the fetches of a Cache that tell an absent key from an unreachable one.
+// A guest's copy may lack a confirmed write, so its checked fetches always ask the member.
+#include <algorithm>
 #include <utility>
 
 #include <geolru/cache.hpp>
@@ -16,9 +18,10 @@ Checked Cache::look_up_checked(std::string_view key, std::chrono::milliseconds t
                                FetchOptions options) {
   Checked checked{impl().find(key)};
   hit = checked.value.has_value();
+  if (impl().is_guest()) checked.value.reset();
   const Miss miss{
       .key = key, .value = &checked.value, .options = options, .is_unreachable = &checked.is_unreachable};
-  if (!hit) fetch_blocking(impl(), {&miss, 1}, timeout);
+  if (!checked.value) fetch_blocking(impl(), {&miss, 1}, timeout);
   if (!checked.value && impl().has_left()) checked.is_unreachable = true;
   return checked;
 }
@@ -34,6 +37,7 @@ void Cache::fetch_many_checked_async(std::span<const std::string_view> keys,
                                      Callback<std::vector<Checked>> done, FetchOptions options,
                                      std::vector<bool>* hits) {
   std::vector<std::optional<Value>> values = impl().find_many(keys, hits);
+  if (timeout && impl().is_guest()) std::ranges::fill(values, std::nullopt);
   std::vector<Checked> results(keys.size());
   std::vector<Miss> misses = misses_among(keys, values, options);
   for (Miss& miss : misses) miss.is_unreachable = &results[miss.value - values.data()].is_unreachable;

@@ -67,6 +67,7 @@ class Core {
   [[nodiscard]] bool is_stranded(const crdt::Stamp& write) const {
     return has_left() && write.origin == store.self() && write.hlc > last_shared_;
   }
+  [[nodiscard]] bool is_guest() const { return follower_ && !is_closed() && port.is_guest(); }
   /// Returns true if no other node can take part in a call.
   [[nodiscard]] bool is_local() const { return !replicated || is_closed(); }
   /// Returns false in a cache that never asks other nodes for values, and after close_calls().

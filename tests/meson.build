@@ -121,6 +121,7 @@ gossip_tests = files(
   'gossip/acknowledgement_test.cpp',
   'gossip/ended_origins_test.cpp',
   'gossip/repetition_test.cpp',
+  'gossip/fallback_test.cpp',
   'gossip/serving_test.cpp',
   'gossip/unreachable_test.cpp',
   'gossip/address_test.cpp',

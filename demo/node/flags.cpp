@@ -39,12 +39,13 @@ void add_flag_of(CLI::App& app, Options& options, const OptionSetter& option) {
     app.add_option_function<std::string>(flags, set, help)->type_name(std::string{option.type_name()});
   } else {
     // Each use of the flag is one item, since a secret or a name may contain the separators of a list.
-    auto& items = option.name == "seeds"           ? options.seeds
-                  : option.name == "secrets"       ? options.secrets
-                  : option.name == "database_keys" ? options.database_keys
-                  : option.name == "session_keys"  ? options.session_keys
-                  : option.name == "kept_keys"     ? options.kept_keys
-                                                   : options.tls.allow;
+    auto& items = option.name == "seeds"              ? options.seeds
+                  : option.name == "secrets"          ? options.secrets
+                  : option.name == "database_keys"    ? options.database_keys
+                  : option.name == "session_keys"     ? options.session_keys
+                  : option.name == "kept_keys"        ? options.kept_keys
+                  : option.name == "fallback_regions" ? options.fallback_regions
+                                                      : options.tls.allow;
     app.add_option(flags, items, help + "; repeatable")->allow_extra_args(false);
   }
 }

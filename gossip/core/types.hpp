@@ -61,6 +61,7 @@ struct EngineOptions {
   /// If set, is called with each stub that this node makes of a follower's repeated set. It lets a simulator
   /// record writes that no message names, and that a small store may forget at once.
   std::function<void(const crdt::Meta&)> on_repeated_stub = {};
+  std::vector<std::string> fallback_regions = {};
 
   /// Returns true if this node has a zone, and it is the given one.
   [[nodiscard]] bool is_own_zone(const std::string& other) const { return !zone.empty() && zone == other; }

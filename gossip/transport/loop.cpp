@@ -47,6 +47,7 @@ void Loop::with_engine(const std::function<void(Engine&, Now)>& call) {
 }
 
 bool Loop::is_joining() const { return state_->driver && state_->driver->is_joining(); }
+bool Loop::is_guest() const { return state_->driver && state_->driver->is_guest(); }
 
 bool Loop::is_alone() const { return !state_->driver || state_->driver->is_alone(); }
 

@@ -51,6 +51,7 @@ class Loop final : public Port {
   [[nodiscard]] WallMs wall() const override { return clock_.now(); }
   [[nodiscard]] WallMs coarse_wall() const override { return clock_.coarse_now(); }
   [[nodiscard]] bool is_joining() const override;
+  [[nodiscard]] bool is_guest() const override;
   [[nodiscard]] bool is_alone() const override;
   void with_engine(const std::function<void(Engine&, Now)>& call) override;
   void log(Log line) override;

@@ -133,7 +133,16 @@ Counting::Counting(Core& core, std::string_view name, std::int64_t amount, crdt:
     return std::string{crdt::cell_prefix}.append(window_name).append(region).append(1, '\0').append(name);
   };
 
-  const std::string key = cell_of(core.region);
+  // A guest counts in the cell of its host, which decides its calls.
+  std::string key = cell_of(core.region);
+  const auto list_cells = [&](gossip::Engine& engine, gossip::Now at) {
+    for (const std::string& region : engine.other_regions(at)) {
+      if (region != engine.host_region()) other_keys_.push_back(cell_of(region));
+    }
+    if (!engine.host_region().empty())
+      other_keys_.push_back(std::exchange(key, cell_of(engine.host_region())));
+  };
+  if (rules.replicated) core.port.with_engine(std::ref(list_cells));
   using Action = crdt::Operation::Action;
   gossip::CallRequest request = core.prepare(
       {.key = key, .action = amount == 0 ? Action::keep : Action::increment, .amount = amount}, options);
@@ -148,11 +157,6 @@ Counting::Counting(Core& core, std::string_view name, std::int64_t amount, crdt:
   if (stub.value_or(crdt::Version{}) == crdt::Version{}) request.terms.reach = gossip::Reach::region;
   request.terms.confirms = false;  // Every reader in the region asks the decider.
   own_.emplace(core, request);
-
-  if (!rules.replicated) return;
-  core.port.with_engine([&](gossip::Engine& engine, gossip::Now at) {
-    for (const std::string& region : engine.other_regions(at)) other_keys_.push_back(cell_of(region));
-  });
 }
 
 Poll Counting::poll(Waker& waker) {

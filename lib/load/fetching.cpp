@@ -80,7 +80,7 @@ Poll Fetching::poll() {
 /// false if the key is unreachable.
 bool Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
-  if (core_.held.take(miss)) return true;
+  if (!(then_ == Then::insists && core_.is_guest()) && core_.held.take(miss)) return true;
   const std::optional<gossip::FetchEnded> ended = request.wait.take_answer();
   if (!ended || ended->is_unreachable) return false;
   const crdt::Block* const entry = ended->record.block.get();

@@ -17,6 +17,7 @@ Poll FollowerLoad::ask(bool may_share) {
     if (answer.outcome == granted || answer.outcome == declined) fallback_ = answer.entry;
     if (answer.outcome == granted) break;
     grant_.reset();
+    if (answer.outcome == unreachable && core_.is_guest()) core_.role().fetch_in_background(miss_.key);
     const bool is_answered = answer.outcome == kept && (!answer.entry || miss_.accepts(*answer.entry));
     if (is_answered) {
       miss_.value->reset();

@@ -35,7 +35,8 @@ constexpr std::string_view known_problems[] = {"seed_unreachable",
                                                "neighbour_unlinked",
                                                "stands_aside",
                                                "kept_full",
-                                               "neighbour_far"};
+                                               "neighbour_far",
+                                               "fallback_region"};
 
 /// Returns the length of the UTF-8 sequence at the start of `text`, or 0 if that sequence is invalid.
 std::size_t utf8_sequence_length(std::string_view text) {

@@ -18,7 +18,9 @@ PATHS = [path for path in [TOP / "README.md", *TOP.glob("docs/*.md")] if "```pyt
 
 
 @pytest.mark.parametrize("path", PATHS, ids=lambda path: path.name)
-def test_the_python_blocks_of_a_page_run(path):
+def test_the_python_blocks_of_a_page_run(path, monkeypatch):
+    monkeypatch.setenv("GEOLRU_REGION", "")  # A page sets it, and later tests must not inherit that.
+
     def read(key):
         reads.append(key)
         return {"id": key, "brand": "acme"}

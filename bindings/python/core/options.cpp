@@ -99,6 +99,7 @@ Ref options_summary(Options& options, Arguments) {
   return Fields{}
       .add("replicated", !options.listen.empty() || !options.seeds.empty())
       .add("follow", options.follow)
+      .add("may_be_guest", options.follow && !options.fallback_regions.empty())
       .add("has_secrets", !options.secrets.empty())
       .add("connect_timeout", options.connect_timeout)
       .add("confirm_writes", options.confirm_writes)

@@ -119,9 +119,9 @@ class Backend:
                 values[key] = found[place]
         return values
 
-    def hit(self, key: str) -> dict[str, Any] | None:
+    def hit(self, key: str, is_session: bool = False) -> dict[str, Any] | None:
         """The short way of `get_many` for one key. Returns None unless this node holds the key."""
-        if self._suffix or (value := self._cache._own().hit(key)) is NOT_HELD:
+        if self._suffix or (value := self._cache._own().hit(key, None, is_session)) is NOT_HELD:
             return None
         return {} if value is MISSING else self._values([key], {key: value})
 

@@ -65,7 +65,7 @@ class Reading(Base):
         """
         limit = None if timeout is None else milliseconds("timeout", timeout)
         replica, reach, codec = self._for_read(), checked_reach(reach), self._typed(type)
-        if (value := replica.hit(key, codec)) is NOT_HELD:
+        if (value := replica.hit(key, codec, limit is not None)) is NOT_HELD:
             value = _only(replica.fetch_many((key,), reach, codec, limit), limit)
         return default if value is MISSING else value
 
@@ -74,7 +74,7 @@ class Reading(Base):
         """`fetch` for asyncio."""
         limit = None if timeout is None else milliseconds("timeout", timeout)
         replica, reach, codec = self._for_read(), checked_reach(reach), self._typed(type)
-        if (value := replica.hit(key, codec)) is NOT_HELD:
+        if (value := replica.hit(key, codec, limit is not None)) is NOT_HELD:
             value = _only(await replica.afetch_many((key,), reach, codec, limit), limit)
         return default if value is MISSING else value
 

@@ -94,6 +94,7 @@ class Replica:
         self.mailbox = self.process.calls.mailbox
         summary = options.summary()
         self.role = _FOLLOWER if summary["follow"] and not is_closed else _MEMBER
+        self._may_be_guest: bool = summary["may_be_guest"]  # A guest's copy cannot answer a checked fetch.
         self.has_cluster: bool = summary["replicated"]
         self.serves_stale: bool = summary["stale_if_error"] > 0
         self.has_source_lag: bool = summary["source_lag"] > 0
@@ -189,9 +190,9 @@ class Replica:
             self.join(keys)
         return bool(self.holds_reads)
 
-    def hit(self, key: Key, codec: Codec | None = None) -> Any:
+    def hit(self, key: Key, codec: Codec | None = None, is_checked: bool = False) -> Any:
         """The short way of a fetch. Returns the value or MISSING, or NOT_HELD if it takes `fetch_many`."""
-        if (data := self.node.hit(key)) is None:
+        if (is_checked and self._may_be_guest) or (data := self.node.hit(key)) is None:
             return NOT_HELD
         self.outage.note_answer()
         return self.decode(data, True, codec)

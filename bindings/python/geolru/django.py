@@ -166,15 +166,15 @@ class GeolruCache(BaseCache):  # type: ignore
         return {given[made]: value for made, value in found.items()}
 
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
-        made = self._key(key, version)
-        if (found := self._entries.hit(made)) is None:
-            found = self._entries.run(self._entries.get_many([made], _is_session(key)))
+        made, is_session = self._key(key, version), _is_session(key)
+        if (found := self._entries.hit(made, is_session)) is None:
+            found = self._entries.run(self._entries.get_many([made], is_session))
         return found.get(made, default)
 
     async def aget(self, key: Any, default: Any = None, version: int | None = None) -> Any:
-        made = self._key(key, version)
-        if (found := self._entries.hit(made)) is None:
-            found = await self._entries.arun(self._entries.get_many([made], _is_session(key)))
+        made, is_session = self._key(key, version), _is_session(key)
+        if (found := self._entries.hit(made, is_session)) is None:
+            found = await self._entries.arun(self._entries.get_many([made], is_session))
         return found.get(made, default)
 
     def get_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:

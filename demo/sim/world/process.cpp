@@ -84,7 +84,7 @@ void Process::read_checked(const std::string& key, Ms timeout, std::function<voi
   run([=, this, take = std::move(then), call = std::make_shared<Read>(Read{key})](Waker& waker) {
     const Miss miss{
         .key = call->key, .value = &call->result.value, .is_unreachable = &call->result.is_unreachable};
-    if (!call->fetching && !held.take(miss))
+    if (!call->fetching && (is_guest() || !held.take(miss)))
       call->fetching.emplace(*this, std::span{&miss, 1}, Fetching::Then::insists, waker, steady() + timeout);
     const Poll until = call->fetching ? call->fetching->poll() : finished;
     if (!until) later([take, result = call->result] { take(result); });

@@ -64,6 +64,7 @@ class Process final : gossip::Port, public Core {
   [[nodiscard]] crdt::WallMs wall() const override;
   [[nodiscard]] crdt::WallMs coarse_wall() const override { return wall(); }
   [[nodiscard]] bool is_joining() const override { return engine().is_joining(now()); }
+  [[nodiscard]] bool is_guest() const override { return !engine().host_region().empty(); }
   [[nodiscard]] bool is_alone() const override;
   void with_engine(const std::function<void(gossip::Engine&, gossip::Now)>& call) override {
     call(engine(), now());

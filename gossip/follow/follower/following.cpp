@@ -9,8 +9,6 @@ namespace {
 /// This node may itself have stalled, and may not yet have read an answer that has arrived.
 constexpr Ms last_reading{10};
 
-/// A parting follower keeps no copy of an answer. It may have listed a later write of the key meanwhile, which
-/// this member never gets, and so never reports.
 FollowerUpdate without_row(FollowerUpdate answer) {
   answer.has_row = false;
   return answer;
@@ -27,7 +25,7 @@ void Following::receive(Now now, LinkId from, const Received& message) {
     if (const auto* goodbye = std::get_if<Goodbye>(&message))
       lose_member(now, goodbye->reason, goodbye->leaving);
     if (const auto* members = std::get_if<Members>(&message)) {
-      search_.learn(*members, member_->hello->origin);
+      search_.learn(now, *members, *member_->hello);
       copies_.on_members(now, *members);
     }
   }
@@ -80,7 +78,8 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
     state_ = State::repeating;
     ++stats_.links_opened;
     outbox_.log(now, Severity::info, Topic::connected, member_->target, "following ",
-                Quoted{member_->hello->name}, " (", member_->target, ")");
+                Quoted{member_->hello->name}, " (", member_->target, ")",
+                is_guest() ? Words{" in the fallback region ", Quoted{host_region()}} : Words{});
     return repeat_next_part(now);
   }
   const auto call = by_id_.find(update.id);
@@ -88,7 +87,7 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
                                                   call->second->second.phase == Call::Phase::confirming);
   copies_.on_update(now, update, is_answer ? std::optional{call->second->second.sent_at} : std::nullopt);
   if (update.epoch != 0) tell(now, errand::Noticed{update.epoch});
-  if (is_answer && state_ == State::parting) {
+  if (is_answer && !keeps_copy(call->second->second)) {
     on_answer(now, call->second, without_row(update));
   } else if (is_answer) {
     on_answer(now, call->second, update);
@@ -97,6 +96,14 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
   // A member that is cut off may yet crash with the writes, so they stay listed for as long as this node runs.
   listed_.release(now, update.released, update.is_cut_off && !leave_by_);
   if (update.wants_reads) report_hits(now);
+}
+
+/// A parting follower keeps no copy of an answer. It may have listed a later write of the key meanwhile, which
+/// this member never gets, and so never reports. No confirmation waits for a guest, so a guest keeps no copy from
+/// a checked fetch, a touch or an atomic call.
+bool Following::keeps_copy(const Call& call) const {
+  const bool is_checked = is<errand::Read>(call.errand) && call.terms.timeout > Ms::zero();
+  return state_ != State::parting && !(is_guest() && (is_checked || is<errand::Decide>(call.errand)));
 }
 
 void Following::report_hits(Now now) {
@@ -200,6 +207,11 @@ Health Following::health(Now now) const {
     add_problem(health.problems, "catching_up",
                 "this follower is still repeating its writes to its new member, and "
                 "its other calls wait; if that lasts, check the bandwidth of its link");
+  }
+  if (has_member() && is_guest() && search_.expects_home()) {
+    add_problem(health.problems, "fallback_region", "this follower is served by the region ",
+                Quoted{host_region()}, ", so its calls are slower; check the members of ",
+                Quoted{options_.region}, " and their lag");
   }
   listed_.add_to(health, now);
   if (!has_member()) search_.add_to(health);

@@ -42,6 +42,9 @@ class Following : Component {
   [[nodiscard]] bool is_ready() const { return state_ == State::attached || state_ == State::parting; }
   [[nodiscard]] Health health(Now now) const;
   [[nodiscard]] Origin member() const { return has_member() ? member_->hello->origin : Origin::none; }
+  [[nodiscard]] std::string_view host_region() const {
+    return is_guest() ? member_->hello->region : std::string_view{};
+  }
   /// Returns the number of FollowerUpdate messages received from members.
   [[nodiscard]] std::uint64_t updates() const { return updates_; }
 
@@ -90,6 +93,9 @@ class Following : Component {
                                part_bytes_max = 64 << 10;
 
   [[nodiscard]] bool has_member() const { return is_ready() || state_ == State::repeating; }
+  [[nodiscard]] bool is_guest() const { return member_ && member_->hello->region != options_.region; }
+  [[nodiscard]] bool loads_alone(const Call& call) const;
+  [[nodiscard]] bool keeps_copy(const Call& call) const;
   void attach(Now now, MemberSearch::Contact contact);
   void on_update(Now now, const FollowerUpdate& update);
   void tell(Now now, Errand errand, Hlc time = {});

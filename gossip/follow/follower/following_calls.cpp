@@ -1,6 +1,7 @@
 // gossip/follow/follower/following_calls.cpp – the part of Following that sends calls and ends them.
 #include <algorithm>
 
+#include "gossip/fetch/reach_policy.hpp"
 #include "gossip/follow/follower/following.hpp"
 
 namespace geolru::gossip {
@@ -11,6 +12,7 @@ constexpr std::uint64_t fetch_bit = std::uint64_t{1} << 62;
 /// Maximum total size of the pending calls. Beyond it, a new write of a value is sent as an erase of its key,
 /// and a loader's result is sent without its value. Atomic calls are sent unchanged.
 constexpr std::size_t call_bytes_max = std::size_t{128} << 20;
+constexpr Ms round_trip_memory{10'000};
 
 /// Returns the outcome that an operation has if its key has no value.
 Decision decide_on_nothing(const crdt::Operation& operation, const crdt::Meta& write) {
@@ -53,9 +55,24 @@ void Following::call(Now now, const CallRequest& request, Errand errand, crdt::K
   // Fails a wait at once if no member is known to have executed the awaited write. Such a write has a stamp
   // with this node's own origin, which give_up() assigned.
   const Wait* const wait = std::get_if<Wait>(&entry->second.errand);
-  if ((wait != nullptr && wait->write.origin == store_.self()) || gone()) return give_up(now, entry);
+  if ((wait != nullptr && wait->write.origin == store_.self()) || gone() || loads_alone(entry->second))
+    return give_up(now, entry);
   if (state_ == State::attached) return send(now, entry->second);
   timers_.now(Timer::following);
+}
+
+/// A guest's load does not wait for a host that is further away than the database. A refresh or a forced load does,
+/// because it must replace the host's value.
+bool Following::loads_alone(const Call& call) const {
+  const auto* const load = std::get_if<errand::Load>(&call.errand);
+  const auto* const read = std::get_if<errand::Read>(&call.errand);
+  const bool is_miss = load != nullptr
+                           ? load->mode != errand::Load::Mode::again && call.operation.view().seen == 0
+                           : read != nullptr && read->purpose == FetchPurpose::load;
+  if (!is_miss || !is_guest()) return false;
+  if (call.terms.reach != Reach::automatic) return call.terms.reach == Reach::region;
+  const LoaderTime load_time = load != nullptr ? load->load_time : read->load_time;
+  return member_->round_trip > nearby_region && (!load_time || *load_time <= member_->round_trip);
 }
 
 Following::Table::iterator Following::add(Call call) {
@@ -178,6 +195,13 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
       }
     }
     return finish_confirming(index);
+  }
+  // Other calls may wait at the member, so only a read can show that the round trip has grown.
+  const bool is_renewal =
+      is<errand::Read>(call.errand) && now.steady - member_->measured_at > round_trip_memory;
+  if (is_renewal || now.steady - call.sent_at <= member_->round_trip) {
+    member_->round_trip = now.steady - call.sent_at;
+    member_->measured_at = call.sent_at;
   }
   if (may_write(call.errand) && answer.outcome == Outcome::written) list_answered(now, call, answer);
   if (answer.is_confirming) {

@@ -36,6 +36,7 @@ void FollowerLinks::adopt(Now now, Link& link) {
                    Follower{link.id, link.peer().origin, name_of(link), link.peer().name, link.peer().version,
                             link.peer().max_ttls().longest(), now.steady, now.steady})
           .first->second;
+  follower.is_guest = link.peer().region != options_.region;
   sessions_.give_away(now, link);
   timers_.schedule_by(Timer::followers, now.steady + timing::round_interval);
   if (followers_.size() > limits::links_max) return close(now, follower, "it has too many followers");
@@ -203,7 +204,7 @@ void FollowerLinks::send_notices(Now now) {
     // If the follower has too many unacknowledged batches of notices (epochs), replaces them with one entry
     // that is already overdue. That bounds the queue, and confirmed writes stop waiting for this follower.
     if (follower->epochs.size() == awaited_epochs_max) follower->epochs = {{epoch - 1, SteadyMs{}}};
-    follower->epochs.emplace_back(epoch, now.steady);
+    if (!follower->is_guest) follower->epochs.emplace_back(epoch, now.steady);
     own.insert(own.end(), of_all.begin(), of_all.end());
     send(now, *follower, {.notices = std::move(own), .epoch = epoch, .drops_all = drops_all});
   }

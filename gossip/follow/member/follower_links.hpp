@@ -29,7 +29,8 @@ class FollowerLinks : Component {
     SteadyMs heard_at{}, framed_at{};  ///< When the last byte and the last whole message arrived.
     SteadyMs told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;
-    Hlc floor = {};  ///< The follower is attached once this node's clock has passed this time.
+    bool is_guest = false;  ///< The follower belongs to another region, so no confirmation waits for it.
+    Hlc floor = {};         ///< The follower is attached once this node's clock has passed this time.
     /// `written` is the stamp of the follower's last write. `released` is the latest stamp that this node has
     /// reported to the follower as replicated: the neighbours have all of this node's writes up to it.
     Hlc written = {}, released = {};

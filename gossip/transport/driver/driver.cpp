@@ -372,6 +372,7 @@ void Driver::received(Connection& connection, std::span<const std::byte> bytes) 
     }
     progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
     if (const std::optional<Ms> offset = engine_->member_clock()) clock_.follow(*offset);
+    if (follows_) is_guest_.store(!engine_->host_region().empty(), std::memory_order_release);
     if (reader.error().empty()) return;
     if (reader.error() == FrameReader::speaks_tls)
       warn(Topic::tls_failed, host_of(connection.remote()),

@@ -45,6 +45,7 @@ class Driver final : private ConnectionOwner {
   void wake() { waker_->note_writes(); }
   void with_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
   void with_open_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
+  [[nodiscard]] bool is_guest() const { return is_guest_.load(std::memory_order_acquire); }
   [[nodiscard]] bool is_joining() const { return is_joining_.load(std::memory_order_acquire); }
   [[nodiscard]] bool is_alone() const {
     return !follows_ && !is_joining() && is_alone_.load(std::memory_order_relaxed);
@@ -158,6 +159,7 @@ class Driver final : private ConnectionOwner {
 
   crdt::Mutex fetch_mutex_;
   std::vector<FetchRequest> to_fetch_ GUARDED_BY(fetch_mutex_);
+  std::atomic<bool> is_guest_{false};
   std::atomic<bool> is_joining_{false};  // Caches Engine::is_joining(). Once false, it stays false.
   std::atomic<bool> failed_{false};      // An allocation failed, so all connections must be dropped.
 

@@ -34,6 +34,7 @@ struct Problem {
   ///     stalled copy, and a neighbour can take its callers.
   ///   - `kept_full`: the values of `Options::kept_keys` take half of the capacity, and may be evicted.
   ///   - `neighbour_far`: the shortest round trip to a member of the same `Options::region` exceeds 20 ms.
+  ///   - `fallback_region`: one of `Options::fallback_regions` serves this follower in place of its own region.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
