@@ -40,6 +40,7 @@ void RepetitionChecker::decided(NodeId node, const gossip::Output& output) {
 void RepetitionChecker::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
   const auto* call = std::get_if<gossip::FollowerCall>(received);
   if (call != nullptr && is<gossip::errand::Attach>(call->errand)) {
+    if (world_.is_trial(from, to)) return;
     List& list = lists_[from];
     for (auto& [hash, row] : list.rows) {
       if (!row.listed_until && row.call->stage >= Call::Stage::in_part) row.listed_until = list.link;
@@ -47,6 +48,7 @@ void RepetitionChecker::delivering(NodeId to, NodeId from, const gossip::Receive
     list.member = to;
     list.attached = {world_.store(to).clock().last(), world_.store(to).self()};
   } else if (const auto* update = std::get_if<gossip::FollowerUpdate>(received)) {
+    if (world_.is_trial(to, from)) return;
     List& list = lists_[to];
     // The request of an abandoned attempt to attach may have arrived after that of the present link.
     if (from != list.member) list.rows.clear();

@@ -146,6 +146,7 @@ void add_followers(Faults& f) {
   f.protocol_8 = r.pick({0u, 0u, 0u, 0u, 0u, 0u, 1u});
   f.isolations = r.pick({2u, 6u, 12u});
   f.strandings = r.pick({0u, 3u, 10u});
+  f.guests = r.pick({0u, 1u, f.followers, f.followers});
 }
 
 /// Gives most seeds with two copies zones, and one seed in six deploys that change `max_ttl`. The draws have
@@ -291,6 +292,7 @@ constexpr std::array all_knobs{
     knob<&Faults::scripts>("scripts"),
     knob<&Faults::has_lists>("lists"),
     knob<&Faults::followers>("followers"),
+    knob<&Faults::guests>("guests"),
     knob<&Faults::bystanders>("bystanders"),
     knob<&Faults::deploys>("deploys"),
     knob<&Faults::zone_losses>("zone_losses"),
@@ -437,6 +439,7 @@ std::string Faults::describe() const {
   add("begins with the long max_ttl", begins_long);
   add("deploys/min", deploys);
   add("followers", followers);
+  add("followers with fallback regions", std::min(guests, followers));
   add("isolations/min", isolations);
   add("strandings/min", strandings);
   add("nodes that only dial", dial_only);

@@ -68,6 +68,7 @@ struct Faults {
   /// The first members speak the older protocols: so many of each, in this order.
   unsigned protocol_5 = 0, protocol_6 = 0, protocol_7 = 0, protocol_8 = 0, protocol_9 = 0;
   unsigned followers = 0;  ///< Followers beside the `nodes`, each with users of its own.
+  unsigned guests = 0;     ///< So many of the followers have all regions as their fallback.
   /// Number of keys that members set and confirm, and that no follower writes. 0 turns all bystanders off.
   unsigned bystanders = 0;
 

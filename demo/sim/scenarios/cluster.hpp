@@ -7,6 +7,7 @@
 #include <string>
 
 #include "demo/sim/checkers/checker.hpp"
+#include "demo/sim/checkers/guest_checker.hpp"
 #include "demo/sim/checkers/lease_checker.hpp"
 #include "demo/sim/checkers/load_checker.hpp"
 #include "demo/sim/checkers/mirror_checker.hpp"
@@ -136,6 +137,7 @@ class Cluster {
   MixedLoad users_{world_, load_users_, faults_, seeds_};
   Callers callers_{world_, "of the swarm"};
   Bystanders bystanders_{world_, checker_, callers_, follower_writes_, faults_};
+  GuestChecker guests_{world_, checker_};
   RepetitionChecker repetitions_{world_, checker_, follower_writes_, faults_};
   FollowerUsers follower_users_{world_, checker_, callers_, follower_writes_, bystanders_, faults_};
   ListUsers list_users_{world_, checker_, callers_, bystanders_};

@@ -37,6 +37,8 @@ std::vector<NodeSpec> node_specs(const Faults& f) {
     spec.store.reserve_bytes =
         random.pick({300U, 2'000U, 1U << 20, 1U << 20, 1U << 20});  // It limits the list.
     if (random.chance(500)) spec.preferred_member.clear();
+    for (unsigned region = 0; i < f.guests && region < f.regions; ++region)
+      spec.fallback_regions.push_back(specs[(i + region) % f.regions].region);
     specs.push_back(std::move(spec));
   }
   return specs;
@@ -46,7 +48,8 @@ void Cluster::settles_followers_within(Us time) {
   if (world_.size_with_followers() == world_.size()) return;
   const auto unsettled = [&]() -> std::optional<NodeId> {
     for (NodeId node = world_.size(); node < world_.size_with_followers(); ++node) {
-      if (!world_.engine(node).is_ready(world_.now_at(node)) || !world_.engine(node).is_drained())
+      const gossip::Engine& engine = world_.engine(node);
+      if (!engine.is_ready(world_.now_at(node)) || !engine.is_drained() || !engine.host_region().empty())
         return node;
     }
     return std::nullopt;
@@ -61,7 +64,7 @@ void Cluster::settles_followers_within(Us time) {
   if (world_.now() - since >= settled_for) {
     follower_users_.check_end();
   } else if (const auto node = unsettled(); node && quarantined().empty() && !checker_.disagreement()) {
-    checker_.fail("Kept", *node, "it finds no member, or its writes are never released");
+    checker_.fail("Kept", *node, "it finds no member at home, or its writes are never released");
   }
   for (NodeId node = world_.size(); node < world_.size_with_followers(); ++node) world_.crash(node);
 }

@@ -137,6 +137,7 @@ void World::start(NodeId id) {
   options.serves_followers = node.spec.serves_followers;
   options.follows = node.spec.follows;
   options.preferred_member = node.spec.preferred_member;
+  options.fallback_regions = node.spec.fallback_regions;
   options.on_repeated_stub = [this](const crdt::Meta& stub) {
     for (Watcher* w : watchers_) w->stubbed(stub);
   };

@@ -38,6 +38,7 @@ struct NodeSpec {
   bool serves_followers = false, follows = false;
   std::string preferred_member = {};
   std::string zone = {};
+  std::vector<std::string> fallback_regions = {};
 };
 
 /// Store options that hold so many entries and so many stubs, whatever they weigh.
@@ -261,6 +262,11 @@ class World : private Hosts {
   [[nodiscard]] Version version_at(NodeId node, KeyHash hash) {
     const auto held = store(node).peek(hash);
     return held ? held->meta.version() : Version{};
+  }
+  /// Returns true if the follower is a guest elsewhere, so that it can only be trying this member.
+  [[nodiscard]] bool is_trial(NodeId follower, NodeId member) {
+    const std::string_view host = up(follower) ? engine(follower).host_region() : std::string_view{};
+    return !host.empty() && host != spec(member).region;
   }
   /// Returns the running member that writes under this origin.
   [[nodiscard]] std::optional<NodeId> member_of(Origin origin);
