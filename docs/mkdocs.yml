@@ -26,43 +26,43 @@ nav:
   - Overview: index.md
   - Manual:
       - Start: getting-started.md
-      - Ten words: concepts.md
-      - Cache a database: invalidation.md
-      - Sessions, locks and counters: atomic.md
-      - Members or followers: followers.md
-      - Go to production: deployment.md
-      - Operate and upgrade: operations.md
-      - When something fails: failures.md
+      - Ten words: how-it-works.md
+      - Cache a database: guide/invalidation.md
+      - Sessions, locks and counters: guide/sessions.md
+      - Members or followers: operations/topology.md
+      - Go to production: operations/deployment.md
+      - Operate and upgrade: operations/upgrades.md
+      - When something fails: operations/failures.md
   - Libraries:
-      - C++: guide.md
-      - A service in two regions: service.md
-      - C: c.md
-      - Python: python.md
-      - Python's decorator: python-decorator.md
+      - C++: integrations/cpp.md
+      - A service in two regions: integrations/service.md
+      - C: integrations/c.md
+      - Python: integrations/python.md
+      - Python's decorator: integrations/python-decorator.md
       - API reference: api/index.html
   - Redis clients:
-      - The server: server.md
-      - Commands: server-commands.md
-      - Settings: server-settings.md
-      - Clients and frameworks: server-frameworks.md
-      - Applications: applications.md
+      - The server: integrations/redis-clients.md
+      - Commands: reference/commands.md
+      - Settings: reference/server-settings.md
+      - Clients and frameworks: integrations/redis-frameworks.md
+      - Applications: integrations/applications.md
   - Reference:
-      - Regions: regions.md
-      - Configuration: configuration.md
-      - Guarantees: guarantees.md
-      - Limits: limits.md
-      - Security: security.md
-      - Statistics: statistics.md
-      - Diagnostics: diagnostics.md
-      - Benchmarks: benchmarks.md
-      - Comparison: comparison.md
+      - Regions: guide/regions.md
+      - Configuration: reference/options.md
+      - Guarantees: reference/guarantees.md
+      - Limits: reference/limits.md
+      - Security: operations/security.md
+      - Statistics: reference/statistics.md
+      - Diagnostics: operations/diagnostics.md
+      - Benchmarks: reference/benchmarks.md
+      - Comparison: reference/comparison.md
       - Changelog: changelog.md
   - Internals:
-      - Architecture: architecture.md
-      - Behind the calls: mechanisms.md
-      - Protocol: protocol.md
-      - Inside a snapshot: snapshot-internals.md
-      - Inside the server: server-internals.md
-      - Inside the Python package: python-internals.md
+      - Architecture: internals/architecture.md
+      - Behind the calls: internals/mechanisms.md
+      - Protocol: internals/protocol.md
+      - Inside a snapshot: internals/snapshots.md
+      - Inside the server: internals/server.md
+      - Inside the Python package: internals/python.md
       - Threat model: threats.md
-      - Contributing: contributing.md
+      - Contributing: internals/contributing.md

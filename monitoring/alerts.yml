@@ -1,5 +1,5 @@
 # Alert rules for the metrics of geolru::prometheus_text. List this file under `rule_files` in prometheus.yml.
-# docs/operations.md explains each problem, and docs/diagnostics.md each signal.
+# docs/operations/upgrades.md explains each problem, and docs/operations/diagnostics.md each signal.
 groups:
   - name: geolru
     rules:

@@ -1,4 +1,4 @@
-// server/main.cpp – geolru-server: a geolru node that speaks the Redis protocol. docs/server.md is its
+// server/main.cpp – geolru-server: a geolru node that speaks the Redis protocol. docs/integrations/redis-clients.md is its
 // manual.
 #include <fcntl.h>
 #include <unistd.h>

@@ -46,7 +46,7 @@ struct UseOrder {
     return visits.empty() ? 0 : (visits[0].passes_ended + share_before(visits[0].next)) / bands;
   }
   /// Returns whether band `which` may hold keys "in use": keys used so recently that the region guarantees
-  /// not to evict them (see docs/guarantees.md).
+  /// not to evict them (see docs/reference/guarantees.md).
   [[nodiscard]] bool may_be_in_use(unsigned which) const {
     return std::ranges::any_of(visits, [&](const Visit& visit) { return which < visit.bands_in_use; });
   }

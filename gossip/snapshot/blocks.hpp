@@ -1,5 +1,5 @@
 // gossip/snapshot/blocks.hpp – the framing of a snapshot: a preamble, checksummed blocks of little-endian
-// fields, and an empty block at the end. docs/snapshot-internals.md has the layout. Not thread-safe.
+// fields, and an empty block at the end. docs/internals/snapshots.md has the layout. Not thread-safe.
 #pragma once
 
 #include <bit>

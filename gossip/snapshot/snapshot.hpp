@@ -1,5 +1,5 @@
 // gossip/snapshot/snapshot.hpp – encodes a store and the engine's state as a stream of bytes, and restores
-// them. docs/snapshot-internals.md describes the format. The functions do no I/O of their own, and hold one
+// them. docs/internals/snapshots.md describes the format. The functions do no I/O of their own, and hold one
 // block of the stream in memory: 128 KiB, plus one value.
 #pragma once
 

@@ -1,8 +1,8 @@
-"""Reads the settings from docs/applications.md, so that the checks run what the manual recommends."""
+"""Reads the settings from docs/integrations/applications.md, so that the checks run what the manual recommends."""
 import pathlib
 import re
 
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/applications.md"
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/integrations/applications.md"
 
 
 class Recipe:

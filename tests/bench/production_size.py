@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """tests/bench/production_size.py BUILD: kills, drains, adds and restarts members of the manual's size.
 
-Three members and one of another region run the file of docs/deployment.md, with a capacity in proportion to
+Three members and one of another region run the file of docs/operations/deployment.md, with a capacity in proportion to
 the sessions. A steady load checks every answer meanwhile. The run fails if an answer is wrong, a member
 copies from the other region, or a drain in a region with room times out. Five million sessions need 8 GiB of
 memory with room, and 20 GiB when the members are full.
@@ -56,7 +56,7 @@ class Cluster:
     def __init__(self, world, addresses, capacity):
         self.world, self.addresses, self.capacity = world, addresses, capacity
         self.members, self.serving, self.turns = {}, {}, world.folder / "turns"
-        page = (TOP / "docs/deployment.md").read_text("utf-8")
+        page = (TOP / "docs/operations/deployment.md").read_text("utf-8")
         (world.folder / "server.toml").write_text(re.search(r"```ini\n(.*?)```", page, re.S)[1])
         (world.folder / "secret").write_text("a secret of enough bytes\n")
         (world.folder / "password").write_text("password\n")

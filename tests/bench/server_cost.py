@@ -98,7 +98,7 @@ class System:
 def start_geolru(stack, build, folder, capacity):
     world = World(build, folder)
     stack.callback(world.stop)
-    page = (TOP / "docs/deployment.md").read_text("utf-8")
+    page = (TOP / "docs/operations/deployment.md").read_text("utf-8")
     settings = re.search(r"```ini\n(.*?)```", page, re.S)[1]
     (folder / "server.toml").write_text(re.sub(r"(?m)^password_file.*", "", settings))
     (folder / "secret").write_text("a secret of enough bytes\n")

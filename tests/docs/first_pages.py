@@ -2,7 +2,7 @@
 import pathlib
 import re
 
-FAULTS = pathlib.Path("docs/failures.md")
+FAULTS = pathlib.Path("docs/operations/failures.md")
 TIMEOUTS = re.compile(r"(?<=\n)\| after \|.*\n(\|.*\n)+")  # The page's only table that lists no faults.
 WORDS_MAX = 15_000
 INTERNAL_TERM = re.compile(r"\b(stub|watermark|horizon|resync|lease|ingress|amendment|backdat)", re.I)

@@ -58,9 +58,9 @@ def problems_of(checks, top, text):
 def subject_faults(checks):
     """Takes one name out of each page that has to name things, and a page out of the table of contents."""
     pages = {page.path: page for page in checks.pages_of(checks.TOP)}
-    for path, name in (("docs/statistics.md", "audit_repairs"), ("docs/diagnostics.md", "turned_away"),
-                       ("docs/configuration.md", "advertise"), ("docs/contributing.md", "lib/async/waits.hpp"),
-                       ("docs/operations.md", "region_behind")):
+    for path, name in (("docs/reference/statistics.md", "audit_repairs"), ("docs/operations/diagnostics.md", "turned_away"),
+                       ("docs/reference/options.md", "advertise"), ("docs/internals/contributing.md", "lib/async/waits.hpp"),
+                       ("docs/operations/upgrades.md", "region_behind")):
         key = pathlib.Path(path)
         planted = dict(pages)
         planted[key] = Page(path, "\n".join(pages[key].lines).replace(name, "nothing"))

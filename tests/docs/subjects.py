@@ -46,20 +46,20 @@ def wanted(top):
     names = ("counters", "stats", "why", "options")
     counters, stats, why, options = ((include / f"{name}.hpp").read_text("utf-8") for name in names)
     for field in fields_of(stats, "Stats : Counters") + re.findall(r'{"(\w+)", &Counters::', counters):
-        yield "docs/statistics.md", field, f"Stats::{field}"
+        yield "docs/reference/statistics.md", field, f"Stats::{field}"
     for field in fields_of(stats, "Member"):
-        yield "docs/diagnostics.md", field, f"Member::{field}"
+        yield "docs/operations/diagnostics.md", field, f"Member::{field}"
     for state in enumerators_of(stats, "MemberState"):
-        yield "docs/diagnostics.md", state, f"MemberState::{state}"
+        yield "docs/operations/diagnostics.md", state, f"MemberState::{state}"
     for enum in ("State : std::uint8_t", "Came : std::uint8_t"):
         for name in enumerators_of(why, enum):
-            yield "docs/diagnostics.md", name, f"Why::{enum.split()[0]}::{name}"
+            yield "docs/operations/diagnostics.md", name, f"Why::{enum.split()[0]}::{name}"
     for field in fields_of(options, "Options"):
-        yield "docs/configuration.md", field, f"Options::{field}"
+        yield "docs/reference/options.md", field, f"Options::{field}"
     for code in re.findall(r"///   - `(\w+)`:", (include / "health.hpp").read_text("utf-8")):
-        yield "docs/operations.md", code, f"the problem {code}"
+        yield "docs/operations/upgrades.md", code, f"the problem {code}"
     for file in guarded_files(top):
-        yield "docs/contributing.md", file, f"the lock in {file}"
+        yield "docs/internals/contributing.md", file, f"the lock in {file}"
 
 
 def cases(top, pages):
@@ -77,11 +77,11 @@ def option_order_cases(top, pages):
     members = []
     for field in fields_of(header, "Options"):
         members += [f"tls_{each}" for each in fields_of(header, "TlsFiles")] if field == "tls" else [field]
-    page = pages.get(pathlib.Path("docs/configuration.md"))
+    page = pages.get(pathlib.Path("docs/reference/options.md"))
     rows = re.findall(r"^\| `([\w.]+)` \|", "\n".join(page.lines) if page else "", re.M)
     table = re.findall(r'\{\{"(\w+)",\s+Type::', (top / "lib/config/option_table.cpp").read_text("utf-8"))
     as_text = [name for name in members if name not in ("clock", "loader", "log")]
-    for what, found, expected in (("docs/configuration.md", [row.replace(".", "_") for row in rows], members),
+    for what, found, expected in (("docs/reference/options.md", [row.replace(".", "_") for row in rows], members),
                                   ("lib/config/option_table.cpp", table, as_text)):
         yield f"{what}: has the options in their order", None if found == expected else f"has {found}, not {expected}"
 
@@ -89,7 +89,7 @@ def option_order_cases(top, pages):
 def nav_cases(top):
     """The site's table of contents has all pages, and no others. docs/build makes index.md, changelog.md and threats.md."""
     nav = set(re.findall(r": (\S+\.md)$", (top / "docs/mkdocs.yml").read_text("utf-8"), re.M))
-    here = {path.name for path in (top / "docs").glob("*.md")} | {"index.md", "changelog.md", "threats.md"}
+    here = {str(path.relative_to(top / "docs")) for path in top.glob("docs/**/*.md")} | {"index.md", "changelog.md", "threats.md"}
     for name in sorted(nav | here):
         problem = "is in no table of contents" if name not in nav else "does not exist" if name not in here else None
         yield f"docs/mkdocs.yml: {name}", problem

@@ -54,7 +54,7 @@ struct Difference {
 
 std::vector<Difference> all_differences() {
   using enum Role;
-  const std::string page = "docs/followers.md and docs/limits.md";
+  const std::string page = "docs/operations/topology.md and docs/reference/limits.md";
   return {
       // These calls "are local; a key without a copy is unknown."
       {{"peek"}, {stranger, small}, "", {"nothing"}, page},

@@ -14,10 +14,10 @@ from support import TOP, output_of, python
 sys.path.append(str(TOP / "tests/docs"))
 from page import Page  # noqa: E402
 
-PATHS = [path for path in [TOP / "README.md", *TOP.glob("docs/*.md")] if "```python" in path.read_text()]
+PATHS = [path for path in [TOP / "README.md", *TOP.glob("docs/**/*.md")] if "```python" in path.read_text()]
 
 
-@pytest.mark.parametrize("path", PATHS, ids=lambda path: path.name)
+@pytest.mark.parametrize("path", PATHS, ids=lambda path: str(path.relative_to(TOP)))
 def test_the_python_blocks_of_a_page_run(path, monkeypatch):
     monkeypatch.setenv("GEOLRU_REGION", "")  # A page sets it, and later tests must not inherit that.
 

@@ -9,7 +9,7 @@ import pytest
 from network import Network, routing_variables
 from rig import PATIENCE, eventually, run
 
-PAGE = (pathlib.Path(__file__).resolve().parents[2] / "docs/deployment.md").read_text("utf-8")
+PAGE = (pathlib.Path(__file__).resolve().parents[2] / "docs/operations/deployment.md").read_text("utf-8")
 SESSIONS = [f"session:{number}" for number in range(60)]
 # The relay cuts by the third part of an address, so the zone eu-c has one of its own.
 HOSTS = {"eu-a": "127.0.1.1", "eu-b": "127.0.1.2", "eu-c": "127.0.3.1",

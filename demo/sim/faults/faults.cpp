@@ -163,7 +163,7 @@ void add_outages(Faults& f) {
   f.deploys = (f.nodes + f.followers) * r.pick({3u, 6u});
 }
 
-/// Applies the settings of docs/deployment.md. The capacities stay small, so that members are full.
+/// Applies the settings of docs/operations/deployment.md. The capacities stay small, so that members are full.
 void configure_for_production(Faults& f) {
   const crdt::StoreOptions defaults;
   f.has_lists = f.identities = f.fetches = true;

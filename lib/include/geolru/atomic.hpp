@@ -84,7 +84,7 @@ struct Decided {
     declined,     ///< The key's state ruled the call out, and nothing changed.
     unreachable,  ///< No decider took the call, or the key's value did not arrive. Nothing changed.
     /// The decider did not answer. The call is not repeated. It may have taken effect, and in the rare cases
-    /// that docs/limits.md lists, it may still do so.
+    /// that docs/reference/limits.md lists, it may still do so.
     unknown,
   };
   Outcome outcome = Outcome::unreachable;

@@ -122,7 +122,7 @@ class GEOLRU_API Cache {
   /// may also win over an earlier write that is still in transit, and so be outdated. Such a value therefore
   /// gets a short TTL. If the known write has just been made, the value expires `Options::max_drift` after
   /// that write. Otherwise the TTL is at most the lag of this node or of the loader's source.
-  /// docs/mechanisms.md has the rules.
+  /// docs/internals/mechanisms.md has the rules.
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag.
   ///

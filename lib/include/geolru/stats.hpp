@@ -32,7 +32,7 @@ struct Member {
   /// `lag_known`.
   std::chrono::milliseconds lag{};
   /// TCP congestion control of the connection, as "bbr" or "cubic": BBR if the round trip is 5 ms or more and
-  /// the system allows it (docs/limits.md), else the system's default. Empty: there is no connection.
+  /// the system allows it (docs/reference/limits.md), else the system's default. Empty: there is no connection.
   std::string congestion = {};
   /// How far its wall time is ahead of this node's; negative: behind; 0 while unknown. Beyond
   /// `Options::max_drift` other nodes accept the writes of the node that is ahead only later.

@@ -1,4 +1,4 @@
-// geolru/version.hpp – the version of these headers: docs/guarantees.md says what it promises.
+// geolru/version.hpp – the version of these headers: docs/reference/guarantees.md says what it promises.
 #pragma once
 
 #define GEOLRU_VERSION_MAJOR 0

@@ -1,4 +1,4 @@
-# docs/deployment.md explains this design.
+# docs/operations/deployment.md explains this design.
 
 region: ""  # Required, such as eu-west.
 secret: ""  # Required, and equal in all regions. Make it with: openssl rand -base64 32
