@@ -20,7 +20,7 @@ from ._process import logger
 from ._replica import MISSING, NOT_HELD, Fetched
 
 FOR_EVER = math.inf
-"""A TTL that the library cuts to `max_ttl`."""
+"""A TTL that the library shortens to `max_ttl`."""
 
 _DECIDER_TIMEOUT_MS = 4000
 """After this time a member decides by itself, which can lose or repeat a call. The time therefore exceeds the

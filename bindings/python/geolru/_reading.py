@@ -57,7 +57,7 @@ class Reading(Base):
               timeout: Duration | None = None) -> Any:
         """Like `get`, but a miss waits up to `fetch_timeout` for the nodes that hold the key.
 
-        Use it for values that are only ever set, such as sessions: full nodes each hold a part of the keys.
+        Use it for values without a loader, such as sessions: a node whose memory is full lacks some keys.
         `type` and `reach` are those of `get_or_load`.
 
         With `timeout`, `default` means that the key is absent. The call asks again until it knows, also in

@@ -45,7 +45,7 @@ class LRUCache:
     Args:
         load_callback: Returns the value of a key that is not cached. Its None is cached, too.
         maximum_capacity: The number of entries.
-        expiration_time: The default time to live in seconds. Longer times than 49 days are cut to that.
+        expiration_time: The default time to live in seconds. It is capped at 49 days.
     """
 
     def __init__(self, load_callback: Callable[[Any], Any] | None = None,
