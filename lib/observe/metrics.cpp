@@ -143,14 +143,14 @@ void expose_health(Exposition& out, const Health& health) {
   out.add(health.ready ? "1" : "0");
   out.begin_metric("geolru_caught_up", "1 if this node has the writes of every member that it can reach.");
   out.add(health.caught_up ? "1" : "0");
-  out.begin_metric("geolru_warm", "1 if this node has pulled its share of the region's keys.");
+  out.begin_metric("geolru_warm", "1 if this node has copied its share of the region's keys.");
   out.add(health.warm ? "1" : "0");
   if (!health.member.empty()) {
     out.begin_metric("geolru_following", "The member of this follower. Always 1.");
     out.add("1", {{"member", health.member}});
   }
 
-  out.begin_metric("geolru_problem", "1 if this node has the problem with this code.");
+  out.begin_metric("geolru_problem", "1 if this node has the problem that the label names.");
   std::set<std::string_view> present;
   for (const Problem& problem : health.problems) present.insert(problem.code);
   for (const std::string_view code : known_problems)
@@ -160,10 +160,10 @@ void expose_health(Exposition& out, const Health& health) {
 
 void expose_staleness(Exposition& out, const std::vector<Staleness>& regions) {
   out.begin_metric("geolru_staleness_seconds",
-                   "All older writes of the reachable members of this other region are known here.");
+                   "Upper bound of the replication lag behind a region's reachable members.");
   for (const Staleness& other : regions) out.add(seconds_text(other.age.count()), {{"region", other.region}});
   out.begin_metric("geolru_staleness_of_all_seconds",
-                   "All older writes of this other region are known here, also of its unreachable members.");
+                   "Upper bound of the replication lag behind a region, including its unreachable members.");
   for (const Staleness& other : regions)
     out.add(seconds_text(other.age_of_all.count()), {{"region", other.region}});
 }
@@ -185,9 +185,9 @@ void expose_stats(Exposition& out, const Stats& stats) {
 }
 
 void expose_kinds(Exposition& out, const std::vector<KindReads>& kinds) {
-  out.begin_metric("geolru_kind_hits_total", "Estimated hits of the keys that begin with this word.");
+  out.begin_metric("geolru_kind_hits_total", "Estimated hits, grouped by the first word of the key.");
   for (const KindReads& kind : kinds) out.add(std::to_string(kind.hits), {{"kind", kind.label}});
-  out.begin_metric("geolru_kind_misses_total", "Estimated misses of the keys that begin with this word.");
+  out.begin_metric("geolru_kind_misses_total", "Estimated misses, grouped by the first word of the key.");
   for (const KindReads& kind : kinds) out.add(std::to_string(kind.misses), {{"kind", kind.label}});
 }
 
@@ -197,7 +197,7 @@ void expose_cache(Exposition& out, const Cache& cache) {
   expose_staleness(out, cache.staleness());
   expose_stats(out, cache.stats());
   expose_kinds(out, Inspector::reads_by_label(cache));
-  out.begin_metric("geolru_prefix_matches_total", "Stored values whose keys match this item of a list.");
+  out.begin_metric("geolru_prefix_matches_total", "Values stored under each configured key prefix.");
   for (const auto& [list, prefix, matches] : cache.usage().prefixes)
     out.add(std::to_string(matches), {{"list", list}, {"prefix", prefix}});
 }

@@ -98,17 +98,17 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
      [](Settings& s, Text t) { s.unix_socket_mode = read_number(t, 0, 0777, "a mode such as 660", 8); }},
     {{"http", "ADDRESS", "PORT on loopback, or HOST:PORT, for /metrics, /healthz, /readyz and /status (off)"},
      [](Settings& s, Text t) { s.http = read_http(t); }},
-    {{"sentinel_name", "TEXT", "Answer the commands of Redis Sentinel for this name of a master (off)"},
+    {{"sentinel_name", "TEXT", "Act as a Redis Sentinel, with this master name (off)"},
      [](Settings& s, Text t) {
        if (!t.empty() && !is_one_word(t)) refuse_value(t, "a name in ASCII without spaces");
        s.sentinel_name = t;
      }},
     {{"sentinel_announce", "ADDRESS",
-      "HOST:PORT that Sentinel's clients dial (where they reached this server)"},
+      "HOST:PORT that Sentinel reports to a client (the address that the client connected to)"},
      [](Settings& s, Text t) {
        s.sentinel_announce = t.empty() ? std::nullopt : std::optional{parse_host_port(t)};
      }},
-    {{"password", "TEXT", "Password of clients; other users of the machine can see a flag"},
+    {{"password", "TEXT", "Password for clients; as a flag, it is visible in the process list"},
      [](Settings& s, Text t) { s.password = read_credential(t); }},
     {{"password_file", "PATH",
       "File whose first line is the password of clients; read again when it changes"},
@@ -131,7 +131,7 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
     {{"max_buffer_bytes", "SIZE", "Maximum size of one client's waiting requests and unread replies (64MiB)"},
      [](Settings& s, Text t) { s.max_buffer_bytes = read_limit(t); }},
     {{"max_total_buffer_bytes", "SIZE",
-      "The same for all clients together (four times the larger limit above)"},
+      "Maximum size of all clients' buffers together (four times the larger of the two limits above)"},
      [](Settings& s, Text t) { s.max_total_buffer_bytes = read_limit(t); }},
     {{"max_tracking_bytes", "SIZE", "Memory for the keys of CLIENT TRACKING (64MiB)"},
      [](Settings& s, Text t) { s.max_tracking_bytes = read_limit(t); }},
@@ -141,9 +141,9 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
       "Allow INCR and conditional writes, which are atomic within one region only (true)"},
      [](Settings& s, Text t) { s.allow_conditional = parse_boolean(t); }},
     {{"decide_alone", "BOOL",
-      "If a key's decider does not answer, act alone instead of replying TRYAGAIN (true)"},
+      "Run an atomic command locally if the responsible server is silent; false replies TRYAGAIN (true)"},
      [](Settings& s, Text t) { s.decide_alone = parse_boolean(t); }},
-    {{"allow_scripts", "BOOL", "Allow EVAL and its relatives (true)"},
+    {{"allow_scripts", "BOOL", "Allow Lua scripts, as with EVAL (true)"},
      [](Settings& s, Text t) { s.allow_scripts = parse_boolean(t); }},
     {{"script_timeout", "TIME", "Time that a script may run, while all other clients wait (1s)"},
      [](Settings& s, Text t) {
@@ -154,7 +154,7 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
      [](Settings& s, Text t) { s.max_script_bytes = read_limit(t); }},
     {{"slowlog_threshold", "TIME", "Commands that take this long enter the slow log; 0 logs all (10ms)"},
      [](Settings& s, Text t) { s.slowlog_threshold = parse_duration(t); }},
-    {{"drain_timeout", "TIME", "Time for handing keys to the neighbours after SIGTERM (10s)"},
+    {{"drain_timeout", "TIME", "Time for moving keys to other servers after SIGTERM (10s)"},
      [](Settings& s, Text t) { s.drain_timeout = parse_duration(t); }},
     {{"log_level", "LEVEL", "debug, info (the default), warning or error"},
      [](Settings& s, Text t) { s.log_level = read_level(t); }},
