@@ -1,5 +1,5 @@
-// server/main.cpp – geolru-server: a geolru node that speaks the Redis protocol. docs/integrations/redis-clients.md is its
-// manual.
+// server/main.cpp – geolru-server: a geolru node that speaks the Redis protocol.
+// docs/integrations/redis-clients.md is its manual.
 #include <fcntl.h>
 #include <unistd.h>
 

@@ -15,7 +15,7 @@ constexpr std::uint64_t plausible_reserve_min = std::uint64_t{16} * 1024;
 /// Version 1 of cgroups has no word for "unlimited", and shows a number close to 2^63 instead.
 constexpr std::uint64_t unlimited_from = std::uint64_t{1} << 62;
 
-/// The sizing rule of docs/operations/deployment.md: 1.2 × the capacity + the reserve + 64 MiB.
+/// The sizing rule of docs/operations/sizing.md: 1.2 × the capacity + the reserve + 64 MiB.
 std::uint64_t memory_needed_for(std::uint64_t capacity_bytes, std::uint64_t reserve_bytes) {
   const std::uint64_t capacity = std::min(capacity_bytes, unlimited_from);
   return capacity + capacity / 5 + std::min(reserve_bytes, unlimited_from) + 64 * bytes_per_mib;

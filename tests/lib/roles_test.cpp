@@ -54,9 +54,9 @@ struct Difference {
 
 std::vector<Difference> all_differences() {
   using enum Role;
-  const std::string page = "docs/operations/topology.md and docs/reference/limits.md";
+  const std::string page = "docs/operations/topology.md and geolru/cache.hpp";
   return {
-      // These calls "are local; a key without a copy is unknown."
+      // These calls "are local, so a key without a copy is unknown."
       {{"peek"}, {stranger, small}, "", {"nothing"}, page},
       {{"presence"}, {stranger, small}, "", {"unknown"}, page},
       {{"presence"}, {holder}, "absent", {"unknown"}, page},

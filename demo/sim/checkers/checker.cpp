@@ -168,7 +168,7 @@ void Checker::note_clock_faults() {
   }
 }
 
-/// The limit of 10 s is that of docs/reference/guarantees.md. It is not taken from the engine, which is under test.
+/// The limit of 10 s comes from docs/reference/guarantees.md, and not from the engine under test.
 bool Checker::waits_out_lead(NodeId node) const {
   const Ms lead = world_.store(node).clock().ahead_of(world_.wall(node));
   return lead > world_.store(node).options().max_drift && lead <= 10s && world_.engine(node).clock_is_wrong();

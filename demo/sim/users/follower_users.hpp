@@ -6,7 +6,8 @@
 //              survived.
 //   Confirmed  While links end only by goodbyes: after a confirmed write, no follower of the region serves an
 //              older value, or returns one from a load. A load that follows another erase with a higher stamp
-//              may do so until `max_drift` after that stamp, as docs/reference/guarantees.md allows for differing clocks.
+//              may do so until `max_drift` after that stamp, as docs/reference/guarantees.md allows for
+//              differing clocks.
 //   Order      A write beats its follower's earlier writes at once. If it survives, it beats in the end all
 //              writes that returned earlier, by more than the clocks have differed.
 //   Kept       Every call ends. If links end only by goodbyes, every call is answered, and no set is lost.

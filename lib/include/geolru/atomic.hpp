@@ -20,13 +20,16 @@ namespace geolru {
 
 /// The options of `Cache::touch`.
 struct TouchOptions {
-  /// The call writes nothing if it would add less than this share of the TTL, so that a busy session is
-  /// seldom replicated. From 0 to 1.
+  /// If this node has the entry, the call writes nothing when it would add less than this share of the TTL,
+  /// so that a busy session is seldom replicated. From 0 to 1.
   double slack = 1.0 / 16;
 
   /// Without this, an entry ends at most `Options::max_ttl` after its value was set. With it, the entry can
-  /// always reach `max_ttl` / 2 from now. The price is that the call may undo an erase which takes longer than
-  /// `max_ttl` / 2 to arrive, as in a long partition.
+  /// always reach `max_ttl` / 2 from now. The price is that the call may undo an erase which takes longer
+  /// than `max_ttl` / 2 to arrive, as in a long partition.
+  ///
+  /// It can also undo a concurrent change that has a shorter TTL or keeps the expiry, such as an HSET in
+  /// another region. Give all calls the same TTL, and send EXPIRE in one pipeline or script with each HSET.
   bool renews = false;
 };
 
@@ -38,20 +41,27 @@ struct AtomicOptions {
 
   /// How long the call waits for the key's decider. A fetch of the value, and the wait behind other calls on
   /// a contended key, come on top. Unset: `Options::fetch_timeout`, or 250 ms if that is zero.
+  ///
+  /// A value that another node may hold is awaited until that node is suspect, or is a neighbour without a
+  /// link. The key then counts as absent, so keep two `Options::copies`. A lost link to a running region is
+  /// awaited for 6 s. A member that has forgotten the key's tombstone waits only for `fetch_timeout`.
   std::optional<std::chrono::milliseconds> timeout = std::nullopt;
 
   /// If true, this node executes the call itself when the key's decider (the node that executes its atomic
-  /// calls) does not answer in time. The call is then atomic on this node only. It may take effect twice, if
-  /// the decider executed it and the answer was lost. The outcome is still `unreachable` if the key has a
-  /// value that cannot be fetched. This option also allows new values of more than 256 KiB.
+  /// calls) does not answer in time. The call is then atomic on this node only, and may be lost or take
+  /// effect twice. The outcome is still `unreachable` if the key has a value that cannot be fetched.
+  ///
+  /// Set `timeout` to at least 4 s, or one frozen node can let two callers win. Leave this off for locks on
+  /// followers: without a member, `add` would report success and store nothing.
   bool alone_if_unreachable = false;
 
   /// See `TouchOptions::renews`.
   bool renews = false;
 
   /// Like `renews`, for callers that must get nearly any TTL that they ask for. The entry can reach 15/16 of
-  /// `max_ttl` from now, and the call may undo an erase that takes longer than `max_ttl` / 16 to arrive. A TTL
-  /// of up to `Options::max_drift`, which otherwise cannot be lengthened, is lengthened by an ordinary `set`.
+  /// `max_ttl` from now, and the call may undo an erase that takes longer than `max_ttl` / 16 to arrive. A
+  /// TTL of up to `Options::max_drift`, which otherwise cannot be lengthened, is lengthened by an ordinary
+  /// `set`.
   bool renews_fully = false;
 
   /// This node decides at once, so the call is atomic on this node only.
@@ -125,8 +135,8 @@ struct EntryChange {
   /// For `erase` under `Options::session_keys`: the erase is no logout, so the key may be set again at once.
   bool is_save = false;
   std::int64_t amount = 0;
-  /// For `expire` and `increment`: the change applies to whatever entry the key has, so it never conflicts. It is
-  /// `declined`, without a `Swapped::turn`, where `Cache::expire` or `Cache::increment` would be.
+  /// For `expire` and `increment`: the change applies to whatever entry the key has, so it never conflicts.
+  /// It is `declined`, without a `Swapped::turn`, where `Cache::expire` or `Cache::increment` would be.
   bool is_unconditional = false;
 };
 

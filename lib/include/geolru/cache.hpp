@@ -71,6 +71,10 @@ struct WaitFor {
 ///     `Options::confirm_writes`;
 ///   - on a follower (`Options::follow`), every write and every miss, which go to its member.
 ///
+/// On a follower, `peek`, `presence`, `is_current`, `predates_erase`, `reuse`, `why` and `stats` are local,
+/// so a key without a copy is unknown. `staleness` and `members` repeat its member's last report. Call these
+/// on a member, as well as `scan_peers`, and `health` for the cluster's problems.
+///
 /// Calls for many keys take a span of views, any other range of strings, or a braced list: `{"a", "b"}`.
 ///
 /// A forked child does not inherit the caches of its parent. It closes their descriptors as it begins; there,
@@ -99,8 +103,7 @@ class GEOLRU_API Cache {
   ///     loader, on this node or another.
   ///   - One node of the region loads the key at a time. The call takes that node's value if it was stored.
   ///     It takes nullopt, or a value that was not stored, only from a load that began after this node asked.
-  ///     So it waits for two loads of other nodes at most. It runs its own loader if the other node's loader
-  ///     throws, or after `Options::load_wait`.
+  ///     It runs its own loader if the other node's loader throws, or after `Options::load_wait`.
   ///   - nullopt is stored only with an `empty_ttl`. A result too large for this cache (see `set`) is
   ///     returned and not stored.
   ///   - A hit that is due for a refresh (`refresh_after`) runs the loader and returns its result, unless
@@ -118,10 +121,9 @@ class GEOLRU_API Cache {
   /// The value then also loses to the erase of every commit that it lacks, and is not stored if that erase
   /// may be known.
   ///
-  /// A loaded value must win over the writes of its key that this node already knows. As a side effect, it
-  /// may also win over an earlier write that is still in transit, and so be outdated. Such a value therefore
-  /// gets a short TTL. If the known write has just been made, the value expires `Options::max_drift` after
-  /// that write. Otherwise the TTL is at most the lag of this node or of the loader's source.
+  /// A loaded value must win over the writes of its key that this node knows, so it may also win over an
+  /// earlier write that is still in transit. Such a value gets a short TTL: until `Options::max_drift` after
+  /// a write that has just been made, and otherwise at most the lag of this node or of the loader's source.
   /// docs/internals/mechanisms.md has the rules.
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag.
@@ -181,19 +183,17 @@ class GEOLRU_API Cache {
     return set(key, value, detail::options_with_ttl(ttl));
   }
 
-  /// Returns the value of `key`. On a miss, waits up to `Options::fetch_timeout` for the nodes that hold the
-  /// key, and calls no loader. Use `fetch` for values that are only ever `set`, such as sessions: once the
-  /// nodes of a region are full, each holds only some of the keys, and a member's `get` misses the rest. A
-  /// fetched value counts as a miss and in `Stats::fetches_found`. `Options::reach` decides whether the call
-  /// also waits for other regions.
+  /// Returns the value of `key`. On a miss, waits up to `Options::fetch_timeout` for the nodes within
+  /// `Options::reach` that hold the key, and calls no loader. Use it instead of `get` for values that are
+  /// only ever `set`, such as sessions. A fetched value counts as a miss and in `Stats::fetches_found`.
   [[nodiscard]] std::optional<Value> fetch(std::string_view key);
   [[nodiscard]] std::optional<Value> fetch(std::string_view key, FetchOptions options);
 
   /// Returns the value of `key` and marks it as used, or returns nullopt on a miss.
   ///   - A member reads only its own memory, and never waits. It fetches a missed value in the background.
   ///     While it joins, and once its memory is full, it thus misses keys that `fetch` finds.
-  ///   - A follower finds every key that its region holds. Its member waits up to `Options::fetch_timeout` for
-  ///     the neighbours, and asks other regions in the background.
+  ///   - A follower finds every key that its region holds. Its member waits up to `Options::fetch_timeout`
+  ///     for the neighbours, and asks other regions in the background.
   ///   - With `Options::loader`, a miss waits for the fetch and then calls the loader, like `get_or_load`.
   [[nodiscard]] std::optional<Value> get(std::string_view key);
 
@@ -222,10 +222,12 @@ class GEOLRU_API Cache {
   }
 
   /// Like `fetch`, for callers to whom an absent key means something, such as the end of a session. It asks
-  /// again until the key is found or known to be absent, and after `timeout` reports it as unreachable. That
-  /// happens if no member answers a follower, if the asking member is joining or overloaded, or if a linked
-  /// node that may hold the key is silent. A node that has closed reports every miss so, at once. The call
-  /// waits for other regions unless its reach is `region`.
+  /// again until the key is found or known to be absent, and after `timeout` reports it as unreachable.
+  ///
+  /// A key is unreachable if no member answers a follower, if the asking member is joining or overloaded, or
+  /// if a linked node that may hold the key is silent. Once that node is `MemberState::unreachable`, the key
+  /// counts as absent, so keep two `Options::copies`. A closed cache reports every miss as unreachable at
+  /// once. The call waits for other regions unless its reach is `region`.
   [[nodiscard]] Checked fetch_checked(std::string_view key, std::chrono::milliseconds timeout,
                                       FetchOptions options = {});
   /// The same without blocking. See `fetch_async`.
@@ -335,9 +337,9 @@ class GEOLRU_API Cache {
                                         std::string_view prefix = {}) const;
 
   /// Like `scan`, but finds the entries of all other members, in every region. Each call waits for up to
-  /// `count` entries, at most 2,048, from each member. A key comes once from each member that holds it, unless
-  /// this node knows that it is gone. A member without a link, of release 0.2 or earlier, or silent for 2 s is
-  /// left out, which is logged and counted in `scans_unanswered`.
+  /// `count` entries, at most 2,048, from each member. A key comes once from each member that holds it,
+  /// unless this node knows that it is gone. A member without a link, of release 0.2 or earlier, or silent
+  /// for 2 s is left out, which is logged and counted in `scans_unanswered`.
   [[nodiscard]] std::vector<Found> scan_peers(PeerCursor& cursor, std::size_t count,
                                               std::string_view prefix = {});
 
@@ -380,8 +382,8 @@ class GEOLRU_API Cache {
   /// again whenever the key has changed meanwhile. The write is like a `set`, but it keeps the entry's tags
   /// if `options` has none; see also `SetOptions::keep_ttl`. Throws like `set`, and what `change` throws.
   ///
-  /// **This is atomic on this node only.** If two nodes update a key at once, the later write wins and the
-  /// other is lost; `modify` is atomic in the region. It neither fetches nor loads a missing value.
+  /// **This is atomic on this node only**, so it can lose another node's update or undo an erase. Prefer
+  /// `modify`, which is atomic in the region. `update` neither fetches nor loads a missing value.
   template <typename Change>
   std::optional<WriteToken> update(std::string_view key, Change&& change, const SetOptions& options = {}) {
     return update(key, FetchedEntry{}, change, options);
@@ -414,6 +416,10 @@ class GEOLRU_API Cache {
   void erase_async(std::string_view key, WriteCallback done);
 
   /// Removes every entry of the cluster that is older than this call, also entries that arrive later.
+  ///
+  /// Under `Options::session_keys`, a clear or tag erase logs out the existing sessions. Until it reaches a
+  /// member that has forgotten tombstones, logins made there within 3 s after it are lost too. So keep
+  /// sessions out of what you clear.
   WriteToken clear();
 
   /// Removes every entry of the cluster that has this tag (`SetOptions::tags`) and is older than this call,
@@ -427,12 +433,14 @@ class GEOLRU_API Cache {
   /// of the same cache. Returns false after `timeout` (zero or less: checks once), and at once if this cache
   /// is a local one; true at once if `wanted` is zero or the token names no write.
   ///   - Only members with a connection to this node can acknowledge. Another region counts once one of its
-  ///     members has acknowledged; the others there have the write a hop later.
+  ///     members has acknowledged; the others there have the write a hop later. A follower's own member does
+  ///     not count as a neighbour.
   ///   - With `neighbours` of one or more, it also waits until a neighbour holds the value, and those of this
   ///     cache's recent earlier writes, unless they were superseded or no neighbour can hold them. A full
   ///     neighbour is sent a spare copy for that. The values then survive a crash of this node.
-  ///   - Any other acknowledgement only says that the member serves no older value. A full member may have kept
-  ///     just the version, and the bytes of a value of more than 256 KiB may arrive a moment later.
+  ///   - Any other acknowledgement only says that the member serves no older value. A member whose memory is
+  ///     full may have kept just the version, and the bytes of a value of more than 256 KiB may arrive a
+  ///     moment later.
   ///   - The token may be of another cache of the cluster. That cache and its region then count, too, and no
   ///     spare copy is made.
   bool wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout);
@@ -450,24 +458,31 @@ class GEOLRU_API Cache {
   bool wait_applied(WriteToken token, std::chrono::milliseconds timeout);
 
   /// Waits until every live neighbour has applied the write, so that the next read on any node of the region
-  /// sees it. That takes one local round trip, and also covers the earlier writes of the same writer. Returns
-  /// false if a neighbour was skipped: one that does not answer within `Options::fetch_timeout` is left out
-  /// until it has caught up. Also returns false for a write of a node that is no linked neighbour, and for
-  /// one that this cache made after `close` had taken it out of its cluster. Otherwise returns true at once in
-  /// a cache without peers, and for a token that names no write.
+  /// sees it. That takes one local round trip, and also covers the earlier writes of the same writer.
+  ///
+  /// Returns false if a neighbour was skipped: one that does not answer within `Options::fetch_timeout` is
+  /// left out until it has caught up. Also returns false for a write that was made by a node that is no
+  /// linked neighbour, by this cache after `close` took it out of its cluster, or by a follower without a
+  /// member, even after its delivery. Use `drain` to wait for such a follower's writes. Otherwise returns
+  /// true at once in a cache without peers, and for a token that names no write.
   bool confirm(WriteToken token);
   /// Like `confirm`, but returns at once, and passes the result to `done(bool)`. See `fetch_async`.
   void confirm_async(WriteToken token, ConfirmCallback done);
 
   // -- Sliding expiry, atomic calls and counters -------------------------------------------------------
 
-  /// Makes the entry of `key` expire `ttl` from now, and returns its remaining TTL; nullopt: this node has no
-  /// value. Unlike a `set` of the same value, it never undoes a set, erase, clear or tag erase that another node
-  /// has made meanwhile, except for one within a millisecond of the value's own write. Only a follower waits.
-  ///
-  /// The entry keeps its tags, and ends at most `Options::max_ttl` after its value was set; see
-  /// `TouchOptions::renews`. A TTL of up to `Options::max_drift` may not be lengthened. Throws
-  /// std::invalid_argument if `ttl` is not positive.
+  /// Makes the entry of `key` expire `ttl` from now, and returns its remaining TTL. Unlike a `set` of the
+  /// same value, it does not undo another node's set, erase, clear or tag erase. Only a follower waits.
+  /// Throws std::invalid_argument if `ttl` is not positive.
+  ///   - It returns nullopt if the member does not hold the value, so fetch the key first.
+  ///   - It replicates the whole value again (see `TouchOptions::slack`), so keep sessions small.
+  ///   - The entry keeps its tags. `TouchOptions::renews` says how long it can live.
+  ///   - It can undo a write from the same millisecond as the value's own write. If the writer's clock is
+  ///     slow, that window grows by the clock's error.
+  ///   - It loses to a concurrent `modify` or `increment`, which keeps the old expiry. Use `expire` there.
+  ///   - It may not lengthen a TTL of up to `Options::max_drift`, which marks a load just after a write. Set
+  ///     the value again, or use `AtomicOptions::renews_fully`; both can undo a concurrent erase.
+  ///   - It can lengthen the short TTL of an outdated row, so do not use it on `Options::database_keys`.
   std::optional<std::chrono::milliseconds> touch(std::string_view key, std::chrono::milliseconds ttl,
                                                  TouchOptions options = {});
 
@@ -480,27 +495,33 @@ class GEOLRU_API Cache {
   ///     join, drain and close. A call sees this node's earlier writes, and later reads here see its result.
   ///   - **They are no lock for correctness.** Regions and the sides of a partition decide independently, a
   ///     crash can lose a decider's last results, and a key that all nodes have evicted is absent.
-  ///   - If only another node holds the key's value, the call waits for that value. The outcome is
-  ///     `unreachable` if the value does not arrive in time.
-  ///   - In a cache with peers, a new value of more than 256 KiB throws std::length_error, unless
-  ///     `AtomicOptions::alone_if_unreachable` is set.
+  ///   - If another node may hold the key's value, the call waits for it; see `AtomicOptions::timeout`.
+  ///   - In a cache with peers, a new value of more than 256 KiB needs room on all neighbours, and throws
+  ///     std::length_error unless `AtomicOptions::alone_if_unreachable` is set.
+  ///   - `take` and `increment` decline a hash of the server, or a value that they cannot decode, whereas
+  ///     `modify` replaces it. Give each type its own prefix.
   ///   - The asynchronous forms follow the rules of `fetch_async`, with 2,048 calls at a time.
   Decided add(std::string_view key, std::string_view value, const AtomicOptions& options = {});
-  /// Erases `key` and returns its value. If the key is absent or a hash, the call is `declined`, and erases
-  /// nothing.
+  /// Erases `key` and returns its value. If the key is absent, the call is `declined`, and erases nothing. A
+  /// key that the members have evicted is absent even if followers have copies; `erase` removes those too.
   Decided take(std::string_view key, const AtomicOptions& options = {});
-  /// Adds `amount` to the value of `key`, which is decimal text, and returns the sum as such text. An absent key
-  /// counts as 0 and is created with `options.set`; an existing one keeps its expiry and tags. The outcome is
-  /// `declined` if the value is no 64-bit integer or the sum overflows.
+  /// Adds `amount` to the value of `key`, which is decimal text, and returns the sum as such text. An absent
+  /// key counts as 0 and is created with `options.set`; an existing one keeps its expiry and tags. The
+  /// outcome is `declined` if the value is no 64-bit integer or the sum overflows.
   Decided increment(std::string_view key, std::int64_t amount, const AtomicOptions& options = {});
   /// Like `touch` without slack, but in order with the key's other atomic calls. Returns the value, or the
   /// outcome `declined` if the key is absent.
+  ///
+  /// A counter's first TTL is lost if other regions meanwhile increment it more than 4,096 times, or as few
+  /// as five times if clocks differ. Pass the TTL to `increment` instead.
   Decided expire(std::string_view key, std::chrono::milliseconds ttl, const AtomicOptions& options = {});
-  /// Like `update`, but atomic in the region. `change` runs on this node, first with the value that this node
-  /// holds, and again if the decider has a different value. If `change` returns nullopt, the outcome is
-  /// `declined`. The entry gets the TTL of `options.set` within the limits of `touch`, unless `keep_ttl` is set
-  /// there. It keeps its tags and gains those of `options.set`; the call throws std::invalid_argument if that
-  /// makes more than 8. An earlier `erase_tag` of an added tag may remove the entry.
+  /// Like `update`, but atomic in the region. `change` runs on this node, first with this node's value, and
+  /// again if the decider has a different value. If `change` returns nullopt, the outcome is `declined`.
+  ///
+  /// The entry gets the TTL of `options.set` within the limits of `touch`, unless `keep_ttl` is set there. It
+  /// keeps its tags and gains those of `options.set`; more than 8 throw std::invalid_argument. An earlier
+  /// `erase_tag` of an added tag may remove the entry. Constant sets or touches of the key can starve the
+  /// call, so do not mix them with `modify`.
   template <typename Change>
   Decided modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
     static_assert(std::is_invocable_r_v<std::optional<std::string>, Change&, std::optional<std::string_view>>,
@@ -525,11 +546,13 @@ class GEOLRU_API Cache {
     return modify(key, change, {.set = detail::options_with_ttl(ttl)});
   }
 
-  /// Adds `amount`, which may be 0, to the counter `name`, and returns its sum over all regions in the current
-  /// window. Windows begin at multiples of `window` since 1970. The sum has all of this region's counts and
-  /// those that have arrived from other regions, for which the call never waits. Returns nullopt if this
-  /// region's decider did not answer, or on an overflow. Counters are separate from keys, and `erase_tag(name)`
-  /// resets one. Throws std::invalid_argument unless `window` is positive and at most `Options::max_ttl`.
+  /// Adds `amount` to the counter `name`, and returns its sum over all regions in the current window. Returns
+  /// nullopt if this region's decider did not answer, or on an overflow.
+  ///
+  /// Windows begin at multiples of `window` since 1970. The sum has all of this region's counts and those
+  /// that have arrived from other regions, for which the call never waits. `get`, `erase`, `scan` and `watch`
+  /// do not see counters: read one by adding 0, and reset it with `erase_tag(name)`. Throws
+  /// std::invalid_argument unless `window` is positive and at most `Options::max_ttl`.
   std::optional<std::int64_t> count(std::string_view name, std::int64_t amount,
                                     std::chrono::milliseconds window, const AtomicOptions& options = {});
 
@@ -554,11 +577,15 @@ class GEOLRU_API Cache {
 
   /// Waits until `Health::ready`, so that the first reads do not load what the cluster already holds. Returns
   /// false after `timeout` (zero or less: checks once).
+  ///
+  /// `Health::joining` says how calls behave before that.
   bool wait_ready(std::chrono::milliseconds timeout);
 
   /// For each other region, ordered by name, how far behind it this node may be. An unreachable region stays
   /// listed, and its age grows, until all its members have left or all its writes have expired. A region is
-  /// listed once this node has caught up with it for the first time. Empty after `close`.
+  /// listed once this node has caught up with it for the first time. Empty after `close`. The ages do not
+  /// count the writes of a member that has restarted, or values of more than 256 KiB that are still in
+  /// transit.
   [[nodiscard]] std::vector<Staleness> staleness() const;
 
   /// Estimates which kinds of keys and which keys this node's calls used in about the last minute. A member
@@ -577,22 +604,22 @@ class GEOLRU_API Cache {
 
   /// Hands the entries that this node owns or reads to the neighbours (nodes of the same region) that will
   /// own them next, most recently used first. Call it before `close`. The node never owns keys again, but
-  /// goes on serving reads and writes. A full neighbour evicts its least recently used entries to make room.
-  /// Nodes of version 0.1 are handed nothing.
+  /// goes on serving reads and writes. A neighbour whose memory is full evicts its least recently used
+  /// entries to make room, so a rolling restart can lose idle keys. Nodes of version 0.1 are handed nothing.
   ///
   /// Returns true when the neighbours have answered the offer of every value, or if there is no neighbour. A
   /// local or closed cache returns true at once. Returns false after `timeout` (zero or less: checks once).
   /// The hand-over then continues in the background, and another call of `drain` waits for it again.
   bool drain(std::chrono::milliseconds timeout);
 
-  /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most
-  /// a second, and connects to the cluster for that if necessary. Writes that no other node acknowledges in
-  /// that time are logged, and counted in `Stats::writes_unsent_at_close`. The cache then goes on as a local
-  /// one. A member keeps its entries, and a follower drops its copies. Calls of `wait` and `wait_applied`
-  /// that are under way return false. Waits up to another second until `Options::log` has received the
-  /// pending lines, unless it is called from there, and drops the rest. Idempotent. Never throws: without
-  /// memory for its goodbye, the node leaves as if it had crashed. Within the first second, it also does as
-  /// much of `drain` as fits. If the cache had a cluster, its first write after `close` logs a warning.
+  /// Leaves the cluster, and ends the background work. The cache then goes on as a local one: a member keeps
+  /// its entries, and a follower drops its copies. Idempotent, and never throws. Stop your requests first.
+  ///
+  /// For at most a second, it delivers this node's last writes, connecting if necessary, and does as much of
+  /// `drain` as fits. Unacknowledged writes are logged, and counted in `Stats::writes_unsent_at_close`.
+  /// Without memory for its goodbye, the node leaves as if it had crashed. Running calls of `wait` and
+  /// `wait_applied` return false. Unless it is called from `Options::log`, it waits up to another second for
+  /// pending log lines, and drops the rest. If the cache had a cluster, its next write logs a warning.
   ///
   /// With `Options::snapshot_dir`, it then writes the snapshot, which takes as long as the size of the cache
   /// requires, and releases the directory. A failure is logged. A write or stored load during or after
@@ -623,12 +650,12 @@ class GEOLRU_API Cache {
                                 Callback<std::vector<Checked>> done, FetchOptions options,
                                 std::vector<bool>* hits);
 
-  /// For event loops. Call it before any asynchronous call. The cache then starts no callback thread, and later
-  /// callbacks run only in `run_callbacks` and in the destructor. `ring` says that some are due. It runs on any
-  /// thread and under locks, so it must only wake the loop, and must not throw. The loop's thread counts as the
-  /// callback thread, so a blocking load there runs its own loader; see `fetch_async`.
+  /// For event loops. Call it before any asynchronous call. The cache then starts no callback thread, and
+  /// later callbacks run only in `run_callbacks` and in the destructor. `ring` says that some are due. It
+  /// runs on any thread and under locks, so it must only wake the loop, and must not throw. The loop's thread
+  /// counts as the callback thread, so a blocking load there runs its own loader; see `fetch_async`.
   void host_callbacks(std::function<void()> ring);
-  /// Runs the callbacks that are due. Call it after `ring`, and several times a second for the calls' deadlines.
+  /// Runs the callbacks that are due. Call it after `ring`, and several times a second for deadlines.
   void run_callbacks();
 
   /// Makes `close` write no snapshot, for a node that another one has replaced. The peers then do not wait
@@ -668,7 +695,7 @@ class GEOLRU_API Cache {
 
   /// Compare-and-swap: applies `change` if the key still has the entry `seen`, which must come from this
   /// cache. If `seen` is nullopt, the key must still be absent. `modify` repeats this step until it succeeds;
-  /// use `swap` directly if you need the entry's TTL or run your own retry loop.
+  /// use `swap` directly if you need the entry's TTL or run your own retry loop. C and Python lack it.
   Swapped swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
                const AtomicOptions& options = {});
   void swap_async(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,

@@ -35,8 +35,8 @@ namespace geolru {
 /// Splits a list of addresses at commas, semicolons and white space, and drops empty items. Thread-safe.
 [[nodiscard]] GEOLRU_API std::vector<std::string> parse_address_list(std::string_view text);
 
-/// Parses "automatic", "region" or "everywhere", in any case. Throws std::invalid_argument, which lists these,
-/// for anything else. Thread-safe.
+/// Parses "automatic", "region" or "everywhere", in any case. Throws std::invalid_argument, which lists
+/// these, for anything else. Thread-safe.
 [[nodiscard]] GEOLRU_API Reach parse_reach(std::string_view text);
 
 /// Sets the member of `options` that is called `name` from text: `set_option(options, "ttl", "10m")`. The
@@ -73,14 +73,14 @@ struct OptionInfo {
 
 /// Returns `options`, overridden by what a worker's URL says and implies. Thread-safe.
 ///
-///     geolru::Cache cache{geolru::options_from_url("geolru://eu-a,eu-b:7401/shop?region=eu-west&max_ttl=14d")};
+///     geolru::Cache cache{geolru::options_from_url("geolru://eu-a,eu-b:7401/shop?region=eu&max_ttl=14d")};
 ///
-/// The hosts are the seeds, with the port 7400 by default, and the path is the cluster. The query takes any of
-/// option_names(), with percent-encoding. A fragment is ignored. Unless the query says otherwise, the URL implies
-/// `follow` and `confirm_writes`. If `log` is unset, it becomes log_to_stderr().
+/// The hosts are the seeds, with the port 7400 by default, and the path is the cluster. The query takes any
+/// of option_names(), with percent-encoding. A fragment is ignored. Unless the query says otherwise, the URL
+/// implies `follow` and `confirm_writes`. If `log` is unset, it becomes log_to_stderr().
 ///
-/// Throws std::invalid_argument for a malformed URL, an unknown or repeated name, or a bad value. URLs get logged,
-/// so a secret in one is refused too, with a message that does not repeat it.
+/// Throws std::invalid_argument for a malformed URL, an unknown or repeated name, or a bad value. URLs get
+/// logged, so a secret in one is refused too, with a message that does not repeat it.
 [[nodiscard]] GEOLRU_API Options options_from_url(std::string_view url, Options options = {});
 
 /// Returns `defaults` with the options replaced that the environment sets.
@@ -132,8 +132,8 @@ struct UrlNames {
 /// hold either a URL or something else. Thread-safe.
 [[nodiscard]] GEOLRU_API std::optional<UrlNames> names_in_url(std::string_view text);
 
-/// Returns the warnings of options_from_env() about misspelt variables, for a program that reads further `GEOLRU_`
-/// variables. `own_names` has their names in lower case, without the prefix.
+/// Returns the warnings of options_from_env() about misspelt variables, for a program that reads further
+/// `GEOLRU_` variables. `own_names` has their names in lower case, without the prefix.
 [[nodiscard]] GEOLRU_API std::vector<std::string> misspelt_variables(
     std::span<const std::string_view> own_names = {});
 

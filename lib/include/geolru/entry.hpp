@@ -43,7 +43,7 @@ enum class KeyPresence : std::uint8_t {
   elsewhere,  ///< The key was written and has not expired, but this node has only its version.
   absent,     ///< A fetch would miss without asking another node.
   unknown,    ///< This node has no record of the key, but another node may hold it.
-  withheld,  ///< The key is from a snapshot that is not confirmed yet. Reads miss, and atomic calls are unreachable.
+  withheld,   ///< The key is from an unconfirmed snapshot. Reads miss, and atomic calls are unreachable.
 };
 
 }  // namespace geolru

@@ -34,7 +34,7 @@ struct Problem {
   ///     stalled copy, and a neighbour can take its callers.
   ///   - `kept_full`: the values of `Options::kept_keys` take half of the capacity, and may be evicted.
   ///   - `neighbour_far`: the shortest round trip to a member of the same `Options::region` exceeds 20 ms.
-  ///   - `fallback_region`: one of `Options::fallback_regions` serves this follower in place of its own region.
+  ///   - `fallback_region`: one of `Options::fallback_regions` serves this follower, and not its own.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
@@ -46,19 +46,21 @@ struct Health {
   /// without a link. A member stays ready, even when it is cut off. A follower is ready while it is served.
   bool ready = false;
   /// The node is ready, and has the writes of every member that it can reach, up to the last few seconds. A
-  /// node that is cut off reaches nobody, so it is caught up; `problems` tells of the cut.
+  /// node that is cut off reaches nobody, so it is caught up; `problems` reports the partition.
   bool caught_up = false;
   std::vector<Problem> problems = {};  ///< Empty in health.
   /// The node is ready, and has pulled its share of the region's keys from its neighbours, or there is
   /// nothing to pull. In a rolling restart, wait for this before the next node stops. A node stays warm.
   /// A member does not become warm while more of its seeds refuse it than it hears other members. Nor
-  /// does it, for up to `snapshot_max_age`, while it withholds a snapshot, has no link, and its seeds time out.
+  /// does it, for up to `snapshot_max_age`, while it withholds a snapshot, has no link, and its seeds time
+  /// out.
   bool warm = false;
   /// The node has just started, and cannot tell yet whether a key is absent: it is not ready, or its snapshot
   /// is unconfirmed. Checked fetches that miss are unreachable meanwhile. During the first
-  /// `Options::connect_timeout`, other fetches and loads that miss wait, within `Options::fetch_timeout`. Joining ends
-  /// for good if there is nobody to wait for, as when all seeds refuse the connection, or if the node's first copy
-  /// has not advanced for `Options::connect_timeout`.
+  /// `Options::connect_timeout`, other fetches and loads that miss wait, within `Options::fetch_timeout`.
+  /// Joining ends for good if there is nobody to wait for, as when all seeds refuse the connection, or if the
+  /// node's first copy has not advanced for `Options::connect_timeout`. Plain reads and atomic calls then
+  /// treat the keys that were not copied as absent.
   bool joining = false;
   std::size_t followers = 0;  ///< The number of followers that are linked to this member.
   /// On a follower, the name of the member that serves it. Empty if none does, and on a member.

@@ -32,7 +32,8 @@ struct Member {
   /// `lag_known`.
   std::chrono::milliseconds lag{};
   /// TCP congestion control of the connection, as "bbr" or "cubic": BBR if the round trip is 5 ms or more and
-  /// the system allows it (docs/reference/limits.md), else the system's default. Empty: there is no connection.
+  /// the system allows it (docs/operations/deployment.md), else the system's default. Empty: there is no
+  /// connection.
   std::string congestion = {};
   /// How far its wall time is ahead of this node's; negative: behind; 0 while unknown. Beyond
   /// `Options::max_drift` other nodes accept the writes of the node that is ahead only later.
@@ -127,7 +128,8 @@ struct Stats : Counters {
   /// Estimates how long a cut may last, at this node's recent rate of new keys, before the other side has to
   /// drop values at the heal. It is 49 days if there is no such limit. See `Options::reserve_bytes`.
   std::chrono::milliseconds cut_tolerance{};
-  /// How much of their half of the capacity the values of `Options::kept_keys` take. Above 100, they are evicted.
+  /// How much of their half of the capacity the values of `Options::kept_keys` take. Above 100, they are
+  /// evicted.
   std::size_t kept_percent = 0;
   /// How much of the cluster's data a starting member has copied. It is 100 once the node is ready.
   std::size_t copy_percent = 0;

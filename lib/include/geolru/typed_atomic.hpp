@@ -55,15 +55,16 @@ class TypedAtomicCalls {
                          const AtomicOptions& options = {}) {
     return typed(bytes().expire(prefixed(key), ttl, options));
   }
-  /// `change(std::optional<T> current)` returns the new `std::optional<T>`, or nullopt to leave the key alone. A
-  /// value that does not decode counts as absent.
+  /// `change(std::optional<T> current)` returns the new `std::optional<T>`, or nullopt to leave the key
+  /// alone. A value that does not decode counts as absent.
   template <typename Change>
   TypedDecided<T> modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
     return typed(bytes().modify(prefixed(key), on_bytes(std::ref(change)), options));
   }
   /// Adds `amount` to a counter that is stored as an encoded `T`, using `modify`. The outcome is `declined`
   /// if the stored value does not decode. If `T` has at least four bytes, the call also declines decimal
-  /// text, such as `Cache::increment` writes, because the digits could be misread as a `T`.
+  /// text, such as `Cache::increment` writes, because the digits could be misread as a `T`. A std::int32_t
+  /// first looks like such text at 808,464,429, so give large counts 64 bits.
   TypedDecided<T> increment(std::string_view key, T amount,
                             AtomicOptions options = {}) requires std::integral<T> {
     options.set.keep_ttl = true;

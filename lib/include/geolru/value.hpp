@@ -26,7 +26,8 @@ class Block;
 /// overwritten and after the cache is gone. More than a few of them are shared by the Value's copies, and
 /// take up memory beyond the cache's capacity when the cache has let go of them.
 class GEOLRU_API Value {
-  /// Printing needs this conversion, so overload resolution prefers any operator that a program has for Value.
+  /// Printing needs this conversion, so overload resolution prefers any operator that a program has for
+  /// Value.
   struct Printed {
     Printed(const Value& value) : bytes{value.view()} {}  // NOLINT(google-explicit-constructor)
     std::string_view bytes;
