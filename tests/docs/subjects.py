@@ -57,7 +57,7 @@ def wanted(top):
     for field in fields_of(options, "Options"):
         yield "docs/reference/options.md", field, f"Options::{field}"
     for code in re.findall(r"///   - `(\w+)`:", (include / "health.hpp").read_text("utf-8")):
-        yield "docs/operations/upgrades.md", code, f"the problem {code}"
+        yield "docs/operations/monitoring.md", code, f"the problem {code}"
     for file in guarded_files(top):
         yield "docs/internals/contributing.md", file, f"the lock in {file}"
 
@@ -72,16 +72,21 @@ def cases(top, pages):
 
 
 def option_order_cases(top, pages):
-    """Designated initialisers must follow the order of Options, so the page and the table keep it."""
+    """Each option has one row. Designated initialisers need the order of Options, so the page ends with that order."""
     header = (top / "lib/include/geolru/options.hpp").read_text("utf-8")
     members = []
     for field in fields_of(header, "Options"):
         members += [f"tls_{each}" for each in fields_of(header, "TlsFiles")] if field == "tls" else [field]
     page = pages.get(pathlib.Path("docs/reference/options.md"))
-    rows = re.findall(r"^\| `([\w.]+)` \|", "\n".join(page.lines) if page else "", re.M)
+    text = "\n".join(page.lines if page else []).replace("`tls.", "`tls_")
+    rows = re.findall(r"^\| `(\w+)` \|", text, re.M)
+    listed = re.findall(r"`(\w+)`", text.partition("## The order in C++")[2])
+    wrong = sorted(name for name in {*members, *rows} if rows.count(name) != members.count(name))
+    yield ("docs/reference/options.md: has one row for each option, in any order",
+           f"has too many or too few rows for {wrong}" if wrong else None)
     table = re.findall(r'\{\{"(\w+)",\s+Type::', (top / "lib/config/option_table.cpp").read_text("utf-8"))
     as_text = [name for name in members if name not in ("clock", "loader", "log")]
-    for what, found, expected in (("docs/reference/options.md", [row.replace(".", "_") for row in rows], members),
+    for what, found, expected in (("docs/reference/options.md", listed, members),
                                   ("lib/config/option_table.cpp", table, as_text)):
         yield f"{what}: has the options in their order", None if found == expected else f"has {found}, not {expected}"
 
