@@ -1,5 +1,6 @@
 # Alert rules for the metrics of geolru::prometheus_text. List this file under `rule_files` in prometheus.yml.
-# docs/operations/upgrades.md explains each problem, and docs/operations/diagnostics.md each signal.
+# docs/operations/monitoring.md#problems explains each code of geolru_problem.
+# docs/operations/monitoring.md#metrics-to-watch says what to do when a counter rises.
 groups:
   - name: geolru
     rules:
@@ -54,7 +55,7 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.instance }} dropped values in a resync"
-          description: Expect more loads. Give the peer that the log names more capacity, or lower max_ttl.
+          description: Expect more loads. Give the peer that the log names a larger reserve_bytes.
 
       - alert: GeolruReserveInUse
         expr: geolru_reserve_bytes > 0
@@ -106,7 +107,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has used three quarters of its reserve for an absent peer"
-          description: Once the reserve is full, that peer drops values when it returns. End the cut, or write fewer new keys.
+          description: Once the reserve is full, that peer drops values when it returns. Repair the partition, or write fewer new keys.
 
       - alert: GeolruKeptKeysFilling
         expr: geolru_kept_percent > 80

@@ -1,10 +1,10 @@
-# docs/operations/deployment.md explains this design.
+# docs/operations/kubernetes.md explains this chart, and docs/operations/sizing.md how to choose capacity and reserve.
 
 region: ""  # Required, such as eu-west.
 secret: ""  # Required, and equal in all regions. Make it with: openssl rand -base64 32
 seeds: []   # An address in each other region.
 
-password: ""       # Of Redis clients. By default it is derived from the secret, so set it before you change that.
+password: ""       # The password of Redis clients. Its default is derived from the secret, and changes with it.
 otherPassword: ""  # A second accepted password, during a rotation.
 # The name of a Secret of your own, with the keys secret, password and other-password. The last may be empty.
 existingSecret: ""
@@ -13,10 +13,10 @@ fullnameOverride: ""  # Names the objects instead of the release. A later change
 image: registry.example/geolru-server:0.7.0  # Build it from packaging/kubernetes/Dockerfile.
 imagePullSecrets: []
 replicas: 3
-capacity: 4GiB  # Of each member. The memory limit and the grace period follow from it.
+capacity: 4GiB  # The cache size of each pod. The chart calculates the memory limit and the grace period from it.
 reserve: 220MiB
-# Such as 20Gi. By default an installation takes twice the sum of capacity and reserve, and an upgrade keeps the size.
-# Argo CD and `helm template` cannot look that up, so there set it before you change capacity or reserve.
+# The size of each volume, such as 20Gi. The default is twice the sum of capacity and reserve, and upgrades keep it.
+# Argo CD and `helm template` cannot look up the installed size, so set it there before you change capacity or reserve.
 volumeSize: ""
 cpu: "1"  # A request without a limit, because a throttled member delays its neighbours' writes.
 storageClass: ""

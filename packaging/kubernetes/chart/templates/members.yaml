@@ -101,7 +101,7 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: geolru, containerPort: 7400}
             - {name: metrics, containerPort: 9121}
-          # /healthz answers while a member loads or copies, so a slow start is never cut short.
+          # /healthz answers while a member loads or copies, so a slow start is never interrupted.
           startupProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 1
