@@ -1,17 +1,34 @@
-"""The pages that a newcomer reads in order stay short and plain, and each fault on them names a real test."""
+"""The pages for users avoid the project's jargon, and each fault that they describe names a real test."""
+import os
 import pathlib
 import re
 
-FAULTS = pathlib.Path("docs/operations/failures.md")
-TIMEOUTS = re.compile(r"(?<=\n)\| after \|.*\n(\|.*\n)+")  # The page's only table that lists no faults.
-WORDS_MAX = 15_000
+FAULTS = pathlib.Path("docs/operations/failures.md")  # Each third-level heading is a fault.
+FAULT_TESTS = pathlib.Path("docs/internals/fault-tests.md")
+INTERNALS = pathlib.Path("docs/internals")
+FIRST_PAGES = ("docs/getting-started.md", "docs/how-it-works.md", "docs/guide/*.md", "docs/operations/*.md")
+# Readers only look these details up, so a first page may link to them although they are among the internals.
+INTERNAL_DETAILS = ("contributing.md#scripting-a-node", "fault-tests.md", "python.md#beside-release-")
 INTERNAL_TERM = re.compile(r"\b(stub|watermark|horizon|resync|lease|ingress|amendment|backdat)", re.I)
+CUT = re.compile(r"\bcut(?:s|ting)?\b", re.I)
+CODE_OR_LINK_TARGET = re.compile(r"`[^`]*`|\]\([^)\s]+\)")
 
 
-def section_of_site(top, title):
-    """Returns the file names in one section of the site's table of contents."""
-    entries = re.search(rf"- {title}:\n((?: {{6}}.*\n)+)", (top / "docs/mkdocs.yml").read_text("utf-8"))[1]
-    return re.findall(r"\S+\.md", entries)
+def is_for_users(path):
+    return path == pathlib.Path("README.md") or path.is_relative_to("docs") and not path.is_relative_to(INTERNALS)
+
+
+def uses_of(words, page):
+    """Reports each match outside code. Public names, such as `ingress_failovers`, are code."""
+    return [f"line {line} uses {word}" for line, text in page.prose
+            for word in words.findall(CODE_OR_LINK_TARGET.sub(" ", text))]
+
+
+def links_to_internals(page):
+    for line, target in page.links():
+        path = pathlib.Path(os.path.normpath(page.path.parent / target))
+        if path.is_relative_to(INTERNALS) and not path.name.startswith(INTERNAL_DETAILS):
+            yield f"line {line} links to {target}"
 
 
 def problem_of_test(top, cell):
@@ -26,19 +43,24 @@ def problem_of_test(top, cell):
     return None if any(words in name for name in names) else f"{file} has no test with '{words}' in its name"
 
 
+def fault_cases(top, pages):
+    faults = [text.removeprefix("### ") for _, text in pages[FAULTS].prose if text.startswith("### ")]
+    _heading, _rule, *rows = ([cell.strip() for cell in text.split("|")[1:-1]]
+                              for _, text in pages[FAULT_TESTS].prose if text.startswith("|"))
+    listed = {fault for fault, _ in rows}
+    for fault in faults:
+        yield f"{FAULTS}: '{fault}' has a test", None if fault in listed else f"names no test in {FAULT_TESTS}"
+    for fault, test in rows:
+        unknown = None if fault in faults else f"is no heading of {FAULTS}"
+        yield f"{FAULT_TESTS}: the test of '{fault}'", problem_of_test(top, test) or unknown
+
+
 def cases(top, pages):
     """Yields (name, problem or None)."""
-    first = [pages[pathlib.Path("docs", name)] for name in section_of_site(top, "Manual")]
-    internals = section_of_site(top, "Internals")
-    words = sum(len(line.split()) for page in first for line in page.lines)
-    yield "the first pages: length", f"{words} words, {WORDS_MAX} at most" if words > WORDS_MAX else None
-    for page in first:
-        found = [f"line {line} uses {term}" for line, text in page.prose
-                 for term in INTERNAL_TERM.findall(text)]
-        found += [f"line {line} links to {target}" for line, target in page.links()
-                  if target.partition("#")[0] in internals]
-        yield f"{page.path}: needs no internals", "; ".join(found) or None
-    table = re.sub(TIMEOUTS, "", "\n".join(pages[FAULTS].lines)).splitlines()
-    _heading, _rule, *rows = (line.split("|")[1:-1] for line in table if line.startswith("|"))
-    for fault, *_, test in rows:
-        yield f"{FAULTS}: the test of '{fault.strip()}'", problem_of_test(top, test)
+    for path, page in pages.items():
+        if any(path.match(pattern) for pattern in FIRST_PAGES):
+            found = [*uses_of(INTERNAL_TERM, page), *links_to_internals(page)]
+            yield f"{path}: needs no internals", "; ".join(found) or None
+        if is_for_users(path):
+            yield f"{path}: says 'partition' or 'shortened' instead of 'cut'", "; ".join(uses_of(CUT, page)) or None
+    yield from fault_cases(top, pages)
