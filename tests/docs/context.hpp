@@ -40,10 +40,6 @@ struct Database {
   void read_async(std::string_view key, geolru::Callback<std::optional<std::string>> done);
   Task<std::optional<std::string>> co_read(std::string_view key);
   std::unordered_map<std::string, std::string> read_all(std::span<const std::string_view> keys);
-  void write(std::string_view key, std::string_view value);
-  void remove(std::string_view key);
-  void begin();
-  void commit();
 };
 
 struct Context {
