@@ -23,46 +23,60 @@ markdown_extensions:
       permalink: true
 plugins: [search]
 nav:
-  - Overview: index.md
-  - Manual:
-      - Start: getting-started.md
-      - Ten words: how-it-works.md
-      - Cache a database: guide/invalidation.md
-      - Sessions, locks and counters: guide/sessions.md
-      - Members or followers: operations/topology.md
-      - Go to production: operations/deployment.md
-      - Operate and upgrade: operations/upgrades.md
-      - When something fails: operations/failures.md
-  - Libraries:
+  - Overview: overview.md
+  - Contents: index.md
+  - Start here:
+      - Quick start: getting-started.md
+      - How it works: how-it-works.md
+  - Guide:
+      - Cache-aside and stampedes: guide/cache-aside.md
+      - Capacity and expiry: guide/capacity-and-expiry.md
+      - Invalidation and tags: guide/invalidation.md
+      - Sessions: guide/sessions.md
+      - Locks and rate limits: guide/locks-and-rate-limits.md
+      - Serialization: guide/serialization.md
+      - Regions: guide/regions.md
+      - Testing: guide/testing.md
+  - Integrations:
       - C++: integrations/cpp.md
-      - A service in two regions: integrations/service.md
       - C: integrations/c.md
       - Python: integrations/python.md
       - Python's decorator: integrations/python-decorator.md
-      - API reference: api/index.html
-  - Redis clients:
-      - The server: integrations/redis-clients.md
-      - Commands: reference/commands.md
-      - Settings: reference/server-settings.md
-      - Clients and frameworks: integrations/redis-frameworks.md
+      - Python's frameworks: integrations/python-frameworks.md
+      - Redis clients: integrations/redis-clients.md
+      - Redis libraries and frameworks: integrations/redis-frameworks.md
       - Applications: integrations/applications.md
+      - A service in two regions: integrations/service.md
+  - Operations:
+      - Topology: operations/topology.md
+      - Deployment: operations/deployment.md
+      - Kubernetes: operations/kubernetes.md
+      - Sizing: operations/sizing.md
+      - Security: operations/security.md
+      - Monitoring: operations/monitoring.md
+      - Diagnostics: operations/diagnostics.md
+      - When something fails: operations/failures.md
+      - Restarts and upgrades: operations/upgrades.md
   - Reference:
-      - Regions: guide/regions.md
-      - Configuration: reference/options.md
+      - Options: reference/options.md
+      - Calls in a cluster: reference/calls.md
+      - Lagging databases and missed erases: reference/lagging-databases.md
+      - Server commands: reference/commands.md
+      - Server settings: reference/server-settings.md
+      - Statistics: reference/statistics.md
       - Guarantees: reference/guarantees.md
       - Limits: reference/limits.md
-      - Security: operations/security.md
-      - Statistics: reference/statistics.md
-      - Diagnostics: operations/diagnostics.md
       - Benchmarks: reference/benchmarks.md
       - Comparison: reference/comparison.md
+      - API reference: api/index.html
       - Changelog: changelog.md
   - Internals:
+      - Contributing: internals/contributing.md
       - Architecture: internals/architecture.md
       - Behind the calls: internals/mechanisms.md
       - Protocol: internals/protocol.md
       - Inside a snapshot: internals/snapshots.md
       - Inside the server: internals/server.md
       - Inside the Python package: internals/python.md
+      - Tests of faults: internals/fault-tests.md
       - Threat model: threats.md
-      - Contributing: internals/contributing.md

@@ -60,7 +60,7 @@ def subject_faults(checks):
     pages = {page.path: page for page in checks.pages_of(checks.TOP)}
     for path, name in (("docs/reference/statistics.md", "audit_repairs"), ("docs/operations/diagnostics.md", "turned_away"),
                        ("docs/reference/options.md", "advertise"), ("docs/internals/contributing.md", "lib/async/waits.hpp"),
-                       ("docs/operations/upgrades.md", "region_behind")):
+                       ("docs/operations/monitoring.md", "region_behind")):
         key = pathlib.Path(path)
         planted = dict(pages)
         planted[key] = Page(path, "\n".join(pages[key].lines).replace(name, "nothing"))
@@ -70,14 +70,15 @@ def subject_faults(checks):
 
 
 def first_page_faults(checks):
-    """Adds one wrong line to the table of faults."""
+    """Adds one wrong line to the page of faults, or to the table of their tests."""
     pages = {page.path: page for page in checks.pages_of(checks.TOP)}
-    path = first_pages.FAULTS
-    for line, expected in (("| A fault | |", "names no test"),
-                           ("| A fault | `tests/nothing.py`: `a` |", "there is no"),
-                           ("| A fault | `tests/server/test_region.py`: `import` |", "has no test"),
-                           ("Its stubs go.", "uses stub"), ("[a](protocol.md#merge)", "links to protocol.md"),
-                           ("word " * first_pages.WORDS_MAX, "words")):
+    faults, tests = first_pages.FAULTS, first_pages.FAULT_TESTS
+    for path, line, expected in ((tests, "| A fault | |", "names no test"),
+                                 (tests, "| A fault | `tests/nothing.py`: `a` |", "there is no"),
+                                 (tests, "| A fault | `tests/server/test_region.py`: `import` |", "has no test"),
+                                 (faults, "### A fault", "names no test"),
+                                 (faults, "Its stubs go.", "uses stub"), (faults, "A cut ends.", "uses cut"),
+                                 (faults, "[a](../internals/protocol.md#merge)", "links to ../internals")):
         planted = {**pages, path: Page(path, "\n".join([*pages[path].lines, line]))}
         found = [problem for _, problem in first_pages.cases(checks.TOP, planted) if problem]
         yield f"{path} with {line[:60]}", bool(found) and all(expected in each for each in found)

@@ -92,9 +92,9 @@ def option_order_cases(top, pages):
 
 
 def nav_cases(top):
-    """The site's table of contents has all pages, and no others. docs/build makes index.md, changelog.md and threats.md."""
+    """The site's table of contents has all pages, and no others. docs/build makes overview.md, changelog.md and threats.md."""
     nav = set(re.findall(r": (\S+\.md)$", (top / "docs/mkdocs.yml").read_text("utf-8"), re.M))
-    here = {str(path.relative_to(top / "docs")) for path in top.glob("docs/**/*.md")} | {"index.md", "changelog.md", "threats.md"}
+    here = {str(path.relative_to(top / "docs")) for path in top.glob("docs/**/*.md")} | {"overview.md", "changelog.md", "threats.md"}
     for name in sorted(nav | here):
         problem = "is in no table of contents" if name not in nav else "does not exist" if name not in here else None
         yield f"docs/mkdocs.yml: {name}", problem

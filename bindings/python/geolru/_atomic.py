@@ -83,7 +83,7 @@ class Atomic(Base):
 
     def add(self, key: Key, value: Any, ttl: Duration | None = None, *, tags: Tags = (),
             timeout: Duration | None = None, alone_if_unreachable: bool = False) -> bool:
-        """Sets `key` if it is absent, and returns whether it was.
+        """Sets `key` if it is absent, and returns whether it was. It replaces a hash or undecodable value.
 
         `add`, `take`, `increment`, `expire` and `modify` are atomic within a healthy region, and cost one
         local round trip. They are no lock for correctness: regions and the sides of a partition decide
