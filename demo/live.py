@@ -4,13 +4,13 @@ import collections
 import http.server
 import json
 import re
-import secrets
 import threading
 import time
 import urllib.parse
 
 import processes
-from story import NODES_PER_REGION, REGIONS
+from network import REGIONS, Network
+from story import NODES_PER_REGION
 
 FACTOR = 10  # times as fast as the trace was recorded
 BODY_BYTES_MAX = 1 << 16
@@ -20,9 +20,8 @@ TAG, TAGGED_ENTRIES, TAGGED_PREFIX = "catalog", 1000, "product:"
 class Cluster:
     """The nodes, and what was done to them. Thread-safe: requests come on threads of their own."""
 
-    def __init__(self, nodes, trace):
-        self.nodes, self.trace = nodes, trace
-        self.secret = secrets.token_urlsafe(32)
+    def __init__(self, network, trace):
+        self.network, self.nodes, self.trace = network, network.nodes, trace
         self.lock = threading.RLock()  # of all that follows, and of the nodes' pipes
         self.names = [(f"{region}-{n + 1}", region) for n in range(NODES_PER_REGION) for region in REGIONS]
         self.cut = set()
@@ -34,8 +33,7 @@ class Cluster:
         return next((node for node in self.nodes if node.name == name), None)
 
     def start(self, name, region):
-        seeds = [flag for node in self.nodes for flag in ("--seed", node.address)]
-        node = self.nodes.start(name, region, "--log-level", "info", "--secret", self.secret, *seeds)
+        node = self.network.start(name, region)
         if self.cut:
             self.cut_off(node)
         return node
@@ -65,8 +63,10 @@ class Cluster:
             down = [{"name": name, "region": region} for name, region in self.names if not self.node(name)]
             counts = self.nodes.ask_all(f"count {TAGGED_ENTRIES} {TAGGED_PREFIX}")
             tag = {"name": TAG, "entries": TAGGED_ENTRIES, "held": {name: counts[name]["here"] for name in counts}}
+            reads = {node.name: node.ask("replay-status")["get"]["buckets"]
+                     for node in self.nodes if self.busy_until[node]}
             return {"views": list(self.nodes.ask_all("view").values()),
-                    "demo": {"cut": sorted(self.cut), "down": down, "tag": tag}}
+                    "demo": {"cut": sorted(self.cut), "down": down, "tag": tag, "reads": reads}}
 
     def why(self, key):
         with self.lock:
@@ -83,7 +83,7 @@ class Cluster:
                 for node in self.nodes:
                     self.cut_off(node)
             elif what == "kill" and (node := self.node(name)):
-                node.kill()
+                self.network.kill(node)
             elif what == "restart" and name in dict(self.names) and not self.node(name):
                 self.start(name, dict(self.names)[name])
             elif what in writes and name in REGIONS:
@@ -158,13 +158,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
 def serve(arguments, log_dir):
     """Until interrupted."""
     page = (arguments.build / "demo/page/live.html").read_bytes()
-    with processes.Nodes(arguments.build / "demo/geolru-node", log_dir) as nodes:
-        cluster = Cluster(nodes, arguments.trace.resolve())
+    with processes.Nodes(arguments.build / "demo/geolru-node", log_dir) as nodes, Network(nodes) as network:
+        cluster = Cluster(network, arguments.trace.resolve())
         handler = type("ClusterHandler", (Handler,), {"cluster": cluster, "page": page})
         with http.server.ThreadingHTTPServer(("127.0.0.1", arguments.page), handler) as server:
             server.daemon_threads = True
             threading.Thread(target=server.serve_forever, daemon=True).start()
-            print(f"Three regions, two nodes each. Watch them, and cut them off:\n\n"
+            print(f"Three regions, two nodes each, with realistic delays. Watch them, and partition them:\n\n"
                   f"  http://127.0.0.1:{server.server_port}/\n\nCtrl-C ends them.", flush=True)
             while True:
                 cluster.keep_busy()

@@ -3,6 +3,8 @@ import secrets
 import time
 
 import processes
+from network import HUNG_AFTER_S
+from trials import patiently
 
 NAMES = "abcdefgh"
 ENTRIES = 200
@@ -20,18 +22,19 @@ def start(nodes):
     secret = secrets.token_urlsafe(32)
     for name in NAMES:
         flags = [flag for seed in seeds for flag in ("--seed", seed)]
-        seeds.append(nodes.start(name, "eu", "--capacity-entries", str(ENTRIES), "--secret", secret, *flags).address)
-    if not processes.poll(lambda: processes.joined(nodes), 10):
-        raise RegionError("the eight nodes have not found each other within 10 s")
+        flags += ["--capacity-entries", str(ENTRIES), "--secret", secret]
+        seeds.append(nodes.start(name, "eu", *flags, timeout_min=HUNG_AFTER_S).address)
+    if not patiently(lambda: processes.joined(nodes)):
+        raise RegionError("the eight nodes have not found each other")
     time.sleep(0.3)
 
 
-def fill_in_slices(node, entries, neighbours, prefix):
+def fill_in_slices(node, entries, neighbours, prefix, within=5):
     """Writes so few at once that each arrives before the writer evicts it; else the others learn of it by name only."""
     for n in range(entries // SLICE):
         node.ask(f"fill {SLICE} 100 {prefix}{n}-")
-        if not node.ask(f"wait 0 5s {neighbours}")["acknowledged"]:
-            raise RegionError("the neighbours have not heard within 5 s what was written")
+        if not node.ask(f"wait 0 {within}s {neighbours}")["acknowledged"]:
+            raise RegionError(f"the neighbours have not heard within {within} s what was written")
     return [f"{prefix}{n}-{at}" for n in range(entries // SLICE) for at in range(SLICE)]
 
 
@@ -57,6 +60,6 @@ def measure(nodes):
     """What one of eight nodes has of some keys by its region, and what it would have alone, ready for JSON."""
     start(nodes)
     writer, reader, *_ = nodes
-    keys = fill_in_slices(writer, KEYS, len(NAMES) - 1, "k-")
+    keys = fill_in_slices(writer, KEYS, len(NAMES) - 1, "k-", HUNG_AFTER_S)
     alone = reader.ask("stats")["entries"]
     return {"nodes": len(NAMES), "entries": ENTRIES, "keys": len(keys), "alone": alone, "in_region": read_all(reader, keys)}

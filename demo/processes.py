@@ -17,7 +17,10 @@ class NodeError(Exception):
 class Node:
     """One geolru-node process. Not started in the terminal's process group, so that Ctrl-C reaches the parent alone."""
 
-    def __init__(self, binary, name, region, log, flags=(), listen="127.0.0.1:0", ready_within=10, prefix=()):
+    def __init__(self, binary, name, region, log, flags=(), listen="127.0.0.1:0", ready_within=10, prefix=(),
+                 timeout_min=0):
+        """`timeout_min` raises the timeout of every answer to at least that many seconds."""
+        self.timeout_min = timeout_min
         self.name, self.region, self.log = name, region, pathlib.Path(log)
         command = [*prefix, str(binary), "--json", "--name", name, "--region", region, *map(str, flags)]
         if listen:
@@ -54,6 +57,7 @@ class Node:
 
     def answer(self, timeout=20):
         """The answer to the oldest command that has none yet."""
+        timeout = max(timeout, self.timeout_min)
         deadline = time.monotonic() + timeout
         while b"\n" not in self.unread:
             readable = select.select([self.process.stdout], [], [], max(0, deadline - time.monotonic()))[0]

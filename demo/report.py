@@ -1,4 +1,6 @@
 """Lays out what demo/regions found, for a terminal."""
+import needs
+from network import ROUND_TRIP_MS
 
 
 def table(title, header, rows):
@@ -26,22 +28,16 @@ def millis(values, name):
 
 
 def introduction(facts):
-    trace = facts["trace"]
-    minutes, seconds = divmod(round(trace["lasts_ms"] / 1000), 60)
-    lines = [
-        "geolru: three regions, two nodes each: six processes on this machine",
-        "",
-        f"  trace   {trace['requests']:,} real DNS look-ups of {trace['keys']:,} names, {minutes} min {seconds} s long",
-        f"          replayed in {trace['replay_s']:.0f} s: {trace['factor']:.0f} times as fast, the entries' times to live too;"
-        " each node gets a sixth",
-        f"  chance  chose the region that is cut off: --seed {facts['seed']} chooses it again",
-        f"  story   all six found each other in {facts['joined_s']:.1f} s",
-        f"          {facts['cut']['at_s']:.0f} s: {facts['cut']['region']} is cut off;"
-        f" {facts['cut']['at_s'] + facts['cut']['lasted_s']:.0f} s: healed",
-    ]
-    if killed := facts.get("killed"):
-        lines.append(f"          {killed['at_s']:.1f} s: {killed['node']} is killed (kill -9)")
-    return lines
+    trace, cut, killed = facts["trace"], facts["cut"], facts["killed"]
+    events = [(0, f"The nodes begin to replay {trace['requests']:,} recorded requests, with time and TTLs"
+                  f" sped up {trace['factor']:.0f} times."),
+              (cut["at_s"], f"A network partition isolates {cut['region']}. Both sides keep reading and writing."),
+              (cut["at_s"] + cut["lasted_s"], "The partition heals."),
+              (killed["at_s"], f"The node {killed['node']} is killed with kill -9.")]
+    return [f"geolru ran as six processes on this machine, two each in {', '.join(facts['regions'])}.",
+            f"Proxies delayed the links between regions like real distances: {min(ROUND_TRIP_MS.values())} to"
+            f" {max(ROUND_TRIP_MS.values())} ms for a round trip.",
+            "", *(f"{at:4.0f} s  {text}" for at, text in sorted(events))]
 
 
 def hits(facts):
@@ -52,8 +48,8 @@ def hits(facts):
              percent(row["hits_while_cut"], row["operations_while_cut"]), percent(row["hits_alone"], row["operations"])]
             for name, row in regions.items()]
     trace = facts["trace"]
-    return [*table(f"Answered from local memory (* was cut off for {facts['cut']['lasted_s']:.1f} s)",
-                   ["region", "operations", "hits", "during the cut", "each node alone"], rows),
+    return [*table(f"Answered from local memory (* was partitioned for {facts['cut']['lasted_s']:.1f} s)",
+                   ["region", "operations", "hits", "in the partition", "each node alone"], rows),
             f"  Had each node a cache of its own alone, it would have answered the last column. One cache that saw every"
             f" request: {percent(trace['hits_of_one'], trace['requests'])}."]
 
@@ -83,19 +79,17 @@ def links(facts):
 
 def verdict(facts):
     cut, compared = facts["cut"], facts["compared"]
-    agreed = "not within 10 s" if cut["agreed_after_s"] is None else f"{cut['agreed_after_s'] * 1000:,.0f} ms"
+    agreed = "too long" if cut["agreed_after_s"] is None else f"{cut['agreed_after_s'] * 1000:,.0f} ms"
     lines = ["", "Agreement",
-             f"  after the heal     {agreed} until every node held all that was written during the cut"
+             f"  after the heal     {agreed} until every node held all that was written during the partition"
              f" ({cut['region']} was {cut['behind_ms'] / 1000:.1f} s behind)",
              f"  keys compared      {compared['keys']:,} on {compared['nodes']} nodes; {compared['live']:,} live,"
              f" {compared['everywhere']:,} of them held by all; some are the demo's own",
              f"  disagreements      {len(compared['disagreements'])}"]
-    lines += [f"    {text}" for text in compared["disagreements"][:10]]
-    if killed := facts.get("killed"):
-        lines.append(f"  after the kill     {killed['received']:,} writes of {killed['node']} had been received by others;"
-                     f" {len(killed['lost'])} lost")
-        lines += [f"    {text}" for text in killed["lost"][:10]]
-    lines += [f"  PROBLEM            {text}" for text in facts["problems"]]
+    killed = facts["killed"]
+    lines.append(f"  after the kill     {killed['received']:,} writes of {killed['node']} had been received by others;"
+                 f" {len(killed['lost'])} lost")
+    lines += [f"  PROBLEM            {text}" for texts in facts["broken"].values() for text in texts[:10]]
     return lines
 
 
@@ -107,10 +101,16 @@ def one_region(facts):
             f" alone that node would have answered {region['alone']:,}"]
 
 
-def lay_out(facts):
-    parts = (introduction, hits, calls, arrival, links, one_region, verdict)
-    return "\n".join(line for part in parts for line in part(facts))
+def simulator(_facts):
+    return ["", "The simulator plays a partition too, and checks every invariant after each step:",
+            "  tools/build build demo/geolru-sim && build/demo/geolru-sim story"]
 
 
-def is_good(facts):
-    return not (facts["problems"] or facts["compared"]["disagreements"] or facts.get("killed", {}).get("lost"))
+def closing(facts):
+    return ["", f"--seed {facts['seed']} repeats these faults, --details adds tables, and --page lets you play in a browser.",
+            "This run showed the following. Latencies are medians.", "", *needs.lines(facts)]
+
+
+def lay_out(facts, details):
+    tables = (hits, calls, arrival, links, one_region, verdict, simulator) if details else ()
+    return "\n".join(line for part in (introduction, *tables, closing) for line in part(facts))

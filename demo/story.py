@@ -1,15 +1,16 @@
-"""The story demo/regions tells: three regions replay a trace, one is cut off and heals, perhaps a node is killed."""
+"""The story demo/regions tells: three regions replay a trace, one is partitioned for a while, and a node is killed."""
 import collections
 import dataclasses
 import pathlib
 import random
-import secrets
+import statistics
 import time
 
 import compare
 import processes
+from network import REGIONS
+from trials import Trials, patiently
 
-REGIONS = ("eu-west", "us-east", "ap-northeast")  # those of the simulator
 NODES_PER_REGION = 2
 MARKS = "mark/"
 
@@ -19,7 +20,7 @@ class Plan:
     """When what happens, in seconds from the start of the replay."""
     trace: pathlib.Path
     seed: int
-    kill: bool
+    kill_at_random: bool
     replay: float = 25.0
 
     def __post_init__(self):
@@ -27,17 +28,17 @@ class Plan:
         self.cut_region = chance.choice(REGIONS)
         self.cut_at = 0.4 * self.replay
         self.heal_at = 0.64 * self.replay
-        victim = chance.choice([f"{region}-{n + 1}" for region in REGIONS for n in range(NODES_PER_REGION)])
-        kill_at = chance.uniform(0.1, 0.9) * self.replay
-        self.victim, self.kill_at = (victim, kill_at) if self.kill else (None, None)
+        self.victim = chance.choice([f"{region}-{n + 1}" for region in REGIONS for n in range(NODES_PER_REGION)])
+        self.kill_at = (chance.uniform(0.1, 0.9) if self.kill_at_random else 0.8) * self.replay
 
 
 class Story:
     """Runs the plan; what it learns is in `facts`, ready for JSON."""
 
-    def __init__(self, plan, nodes, progress):
-        self.plan, self.nodes, self.progress = plan, nodes, progress
-        self.facts = {"seed": plan.seed, "kill": plan.kill, "regions": list(REGIONS), "problems": []}
+    def __init__(self, plan, network, progress):
+        self.plan, self.network, self.nodes, self.progress = plan, network, network.nodes, progress
+        self.trials = Trials(self.nodes, self.problem)
+        self.facts = {"seed": plan.seed, "kill": True, "regions": list(REGIONS), "problems": [], "broken": {}}
         self.status = {}      # replay-status by node, the last one known
         self.snapshots = {}   # the same at moments of the story
         self.links = collections.defaultdict(dict)  # (node, peer): bytes sent by link
@@ -46,10 +47,11 @@ class Story:
 
     def run(self):
         self.start_nodes()
+        self.progress("writing a few values, and watching one expire")
+        self.trials.before_partition()
+        self.facts["expired_after_s"] = self.trials.expiry()
         self.start_replay()
-        events = [(self.plan.cut_at, self.cut), (self.plan.heal_at, self.heal)]
-        if self.plan.kill:
-            events.append((self.plan.kill_at, self.kill))
+        events = [(self.plan.cut_at, self.cut), (self.plan.heal_at, self.heal), (self.plan.kill_at, self.kill)]
         for at, event in sorted(events, key=lambda event: event[0]):
             self.pass_time_until(at)
             event()
@@ -63,15 +65,11 @@ class Story:
     def start_nodes(self):
         self.progress("starting six nodes")
         began = time.monotonic()
-        seeds = []
-        secret = secrets.token_urlsafe(32)
         for n in range(NODES_PER_REGION):
             for region in REGIONS:
-                flags = [flag for seed in seeds for flag in ("--seed", seed)]
-                node = self.nodes.start(f"{region}-{n + 1}", region, "--log-level", "info", "--secret", secret, *flags)
-                seeds.append(node.address)
-        if not processes.poll(lambda: processes.joined(self.nodes), 10):
-            raise processes.NodeError("the nodes have not found each other within 10 s")
+                self.network.start(f"{region}-{n + 1}", region)
+        if not patiently(lambda: processes.joined(self.nodes)):
+            raise processes.NodeError("the nodes have not found each other; --keep-logs keeps their logs")
         self.facts["joined_s"] = time.monotonic() - began
         self.all_names = [node.name for node in self.nodes]
         self.regions = {node.name: node.region for node in self.nodes}
@@ -100,12 +98,14 @@ class Story:
     def cut(self):
         region = self.plan.cut_region
         self.look("cut")
+        self.facts["round_trip_ms"] = self.round_trips_from(REGIONS[0])
         processes.ask_each({node: "cut " + (",".join(r for r in REGIONS if r != region) if node.region == region
                                             else region) for node in self.nodes})
         self.cut_began = time.monotonic()
-        self.facts["phase"] = f"{region} is cut off"
+        self.facts["phase"] = f"{region} is partitioned from the other regions"
 
     def heal(self):
+        self.trials.during_partition(self.plan.cut_region)
         self.look("heal")
         staleness = self.nodes.ask_all("staleness")
         for node in self.nodes:
@@ -114,47 +114,53 @@ class Story:
                       if node.region == self.plan.cut_region), default=0)
         began, wall_ms = time.monotonic(), time.time() * 1000
         self.nodes.ask_all("heal")
-        agreed = processes.poll(lambda: processes.closed_up_to(self.nodes, wall_ms), 10, every=0.005)
-        self.facts["cut"] = {"region": self.plan.cut_region, "at_s": self.plan.cut_at,
+        agreed = patiently(lambda: processes.closed_up_to(self.nodes, wall_ms))
+        self.facts["cut"] = {"region": self.plan.cut_region, "at_s": self.cut_began - self.started,
                              "lasted_s": began - self.cut_began, "behind_ms": behind,
                              "agreed_after_s": time.monotonic() - began if agreed else None}
         if not agreed:
-            self.problem("10 s after the heal not every node held all that was written before it")
+            self.problem("Consistent", "the nodes did not catch up after the partition")
+        self.trials.after_partition()
         self.check_written_before_heal()
         self.facts["phase"] = "healed"
         self.look("agreed")
 
     def check_written_before_heal(self):
-        names = [node.name for node in self.nodes]
-        for name in names:
-            for reader, answer in self.nodes.ask_all(f"get heal/{name}").items():
-                if answer.get("value") != name:
-                    self.problem(f"{reader} lacks what {name} wrote before the heal, though it counts as known")
+        for node in self.nodes:
+            self.trials.expect("Resilient", f"heal/{node.name}", node.name)
 
     def kill(self):
         victim = next(node for node in self.nodes if node.name == self.plan.victim)
         self.look()
-        victim.kill()
-        self.progress(f"{victim.name} is killed")
+        self.network.kill(victim)
+        self.facts["phase"] = f"{victim.name} was killed"
         self.received_of_victim = list(self.dump_all("received").values())
         self.facts["killed"] = {"node": victim.name, "at_s": time.monotonic() - self.started}
 
     def finish_replay(self):
         self.progress("the last requests")
-        self.nodes.ask_all("replay-wait", timeout=20)
+        self.nodes.ask_all("replay-wait")
         self.look("end")
         self.nodes.ask_all("unwatch")
         wall_ms = time.time() * 1000
-        if not processes.poll(lambda: processes.closed_up_to(self.nodes, wall_ms), 10):
-            self.problem("10 s after the last request not every node held all that was written before it")
+        if not patiently(lambda: processes.closed_up_to(self.nodes, wall_ms)):
+            self.problem("Writes in real time", "the last writes did not reach every node")
+        for name, status in self.status.items():
+            if status["errors"]:
+                self.problem("Resilient", f"{status['errors']:,} requests failed on {name}")
+        for name in sorted(set(self.all_names) - {node.name for node in self.nodes} - {self.plan.victim}):
+            self.problem("Resilient", f"{name} ended although nobody killed it")
 
     def compare_nodes(self):
         self.progress("comparing")
         self.facts["stats"] = self.nodes.ask_all("stats")
         # What a killed node told only some, with no word that this was all, the others get by gossip: give it time.
-        within = 10 if self.plan.kill else 0
         began = time.monotonic()
-        processes.poll(self.nodes_agree, within, every=0.2)
+        patiently(self.nodes_agree, tries=100, every=0.2)
+        for text in self.facts["compared"]["disagreements"]:
+            self.problem("Consistent", text)
+        for text in self.facts["killed"]["lost"]:
+            self.problem("Resilient", f"a replicated write of the killed node was lost: {text}")
         self.facts["compared"]["after_s"] = time.monotonic() - began
         self.facts.pop("phase", None)
         self.facts["by_region"] = {region: self.sum_up(region) for region in REGIONS}
@@ -168,16 +174,25 @@ class Story:
         result = compare.compare(dumps, time.time() * 1000, forgetful)
         self.facts["compared"] = {"nodes": len(dumps), "keys": result.keys, "live": result.live,
                                   "everywhere": result.everywhere, "disagreements": result.disagreements}
-        lost = []
-        if self.plan.kill:
-            received, lost = compare.lost_writes(self.received_of_victim, dumps, self.origins[self.plan.victim])
-            self.facts["killed"].update({"received": received, "lost": lost})
+        received, lost = compare.lost_writes(self.received_of_victim, dumps, self.origins[self.plan.victim])
+        self.facts["killed"].update({"received": received, "lost": lost})
         return not (result.disagreements or lost)
 
     # -- What is seen ------------------------------------------------------------------------------------------
 
-    def problem(self, text):
+    def problem(self, need, text):
+        """Records a broken promise. `need` is a key of needs.SUMMARIES."""
         self.facts["problems"].append(text)
+        self.facts["broken"].setdefault(need, []).append(text)
+
+    def round_trips_from(self, region):
+        """Returns the median round trip to each region in ms, as the nodes of `region` have measured it."""
+        samples = collections.defaultdict(list)
+        for name, answer in self.nodes.ask_all("members").items():
+            for member in answer["members"]:
+                if self.regions[name] == region and member["linked"] and member["round_trip_ms"]:
+                    samples[member["region"]].append(member["round_trip_ms"])
+        return {to: statistics.median(times) for to, times in samples.items()}
 
     def look(self, moment=None):
         self.status.update(self.nodes.ask_all("replay-status"))

@@ -3,6 +3,7 @@
 
 const shownFor = 120_000, every = 1000, behindMax = 3000;
 const charts = {
+  reads: new Chart(find("reads"), { title: "Time of a read", about: "", format: inMicroseconds, top: 5 }),
   hits: new Chart(find("hits"), { title: "Hit ratio", about: "Reads answered from local memory.", format: inPercent, isShare: true }),
   staleness: new Chart(find("staleness"), {
     title: "Staleness", about: "Writes older than this have all arrived.", format: inTime, top: 2000 }),
@@ -10,7 +11,7 @@ const charts = {
 };
 const isStill = matchMedia("(prefers-reduced-motion: reduce)");
 const colors = new Map();
-const past = { hits: new Map(), staleness: new Map(), bytes: new Map(), cuts: [] };
+const past = { reads: new Map(), hits: new Map(), staleness: new Map(), bytes: new Map(), cuts: [] };
 const sent = new Map();  // bytes by link, as last seen
 let last = null;         // the last state,
 let begun = null;        // and when the first was
@@ -100,11 +101,33 @@ function trafficOf(state) {
   return traffic;
 }
 
+/// Returns the median time in µs of these nodes' reads since the last state, or null if there were none.
+/// Each node reports a running histogram, as pairs of nanoseconds and a count.
+function medianRead(state, views) {
+  const buckets = views.flatMap(({ name }) => {
+    const before = new Map(last?.demo.reads[name]), now = state.demo.reads[name] ?? [];
+    const added = now.map(([ns, count]) => [ns, count - (before.get(ns) ?? 0)]);
+    return added.some(([, count]) => count < 0) ? now : added;  // A new replay counts from zero.
+  }).sort(([a], [b]) => a - b);
+  let rest = buckets.reduce((sum, [, count]) => sum + count, 0) / 2;
+  return rest ? buckets.find(([, count]) => (rest -= count) <= 0)[0] / 1000 : null;
+}
+
+/// Shows the chart of reads, beside the shortest round trip between regions. Only the demo times its reads.
+function showReads(state) {
+  const trips = state.views.flatMap((view) => view.members.filter((member) => member.linked && member.region !== view.region))
+    .map((member) => member.round_trip_ms).filter(Boolean);
+  find("reads").hidden = false;
+  say(find("reads").querySelector(".about"),
+    `The median.${trips.length ? ` A round trip to another region takes ${inTime(Math.min(...trips))} or more.` : ""}`);
+}
+
 function record(state, picture, traffic) {
   const isAlone = !state.demo, { at } = picture;
   const before = new Map((last?.views ?? []).map((view) => [view.stats.origin, view.stats]));
   for (const { name } of picture.regions) {
     const views = state.views.filter((view) => view.region === name);
+    if (state.demo) note(past.reads, name, at, medianRead(state, views));
     if (views.length) {
       let hits = 0, reads = 0;
       for (const { stats } of views) {
@@ -150,7 +173,7 @@ function headline({ cut, nodes, behind, regions }, state) {
   const are = (names) => `${listed(names)} ${names.length === 1 ? "is" : "are"}`;
   if (cut.length) {
     return [true, `${are(cut)} cut off`, state.demo
-      ? `All regions serve and write on. Writes of the last ${inTime(behind)} have yet to cross.${down.length ? ` ${are(down)} down.` : ""}`
+      ? `All regions keep reading and writing. Writes of the last ${inTime(behind)} have yet to cross.${down.length ? ` ${are(down)} down.` : ""}`
       : `This node has no connection there. It serves on, and may lack what was written there in the last ${inTime(behind)}.`];
   }
   if (down.length) {
@@ -167,7 +190,7 @@ function showState(picture, state) {
   find("state").classList.toggle("fault", isFault);
   say(find("headline"), title);
   say(find("detail"), detail);
-  say(find("source"), state.demo ? `${picture.regions.length} regions, ${picture.nodes.length} nodes on this machine`
+  say(find("source"), state.demo ? `${picture.regions.length} regions, ${picture.nodes.length} nodes on this machine, with realistic delays`
     : `As ${state.views[0].name} sees it`);
 }
 
@@ -224,7 +247,7 @@ function sendPackets(traffic) {
     for (let i = 0; i < count; ++i) packets.push({ from, to, color: region(from), leaves: now + ((i + Math.random()) * every) / count });
   }
   say(find("legend"), `${isStill.matches ? "" : `A moving dot is ${inBytes(bytesPerPacket)} on its way. `}`
-    + `A broken red line is a cut.${map.strangers ?? ""}`);
+    + `A broken red line is a network partition.${map.strangers ?? ""}`);
 }
 
 function movePackets(now) {
@@ -357,6 +380,7 @@ async function refresh() {
     say(find("hint"), "Cut a region off, write the key on both sides, heal: the later write wins everywhere.");
     keep(find("where"), picture.regions, (one) => one.name, (one) => make("option", {}, one.name), () => {});
     showTag(state.demo.tag, picture);
+    showReads(state);
   }
   last = state;
   await showAnswers();

@@ -49,5 +49,6 @@ function inTime(ms) {
   if (ms < 100_000) return `${trim(ms / 1000)} s`;
   return ms < 6_000_000 ? `${Math.round(ms / 60_000)} min` : `${trim(ms / 3_600_000)} h`;
 }
+const inMicroseconds = (us) => (us < 1000 ? `${trim(us)} µs` : inTime(us / 1000));
 const inPercent = (share) => `${Math.floor(100 * share)} %`;
 const listed = (names) => (names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`);

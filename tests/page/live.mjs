@@ -33,6 +33,12 @@ export async function demoStory(browser) {
     await page.looksRight("agree");
   });
 
+  await claim("it charts the time of a read in each region, beside the round trip of a delayed link", async () => {
+    for (const region of ["eu-west", "us-east", "ap-northeast"])
+      await page.sees("#reads .legend li", new RegExp(`${region}\\s*[\\d.]+ [µm]s`));
+    await page.sees("#reads .about", /takes (([89]\d|\d{3}) ms|[\d.]+ s)/);
+  });
+
   await claim("tagged entries that one region writes reach all nodes", async () => {
     await page.sees("#tag-verdict", "No node serves a tagged entry");
     await page.page.selectOption("#tag-where", "us-east");
@@ -64,7 +70,7 @@ export async function demoStory(browser) {
     for (const [node, value] of [["ap-northeast-2", "from Tokyo"], ["us-east-1", "from Dublin"]])
       await page.sees("#answers li", new RegExp(`${node}\\s*${value}`));
     await page.looksRight("cut");
-    await page.picture("page", 872);
+    await page.picture("page", 904);
   });
 
   await claim("after a click on the map heals it, all nodes hold the later write", async () => {
@@ -109,6 +115,7 @@ export async function aloneStory(browser) {
     await page.sees("#headline", "All regions agree");
     expect(await page.count("#regions button") === 0 && !(await page.page.locator("#write").isVisible()), "there are buttons");
     expect(!(await page.page.locator("#tag").isVisible()), "it offers to erase a tag");
+    expect(!(await page.page.locator("#reads").isVisible()), "it charts reads that nobody times");
     expect(await page.count("img") === 0, "a region's name became an element");
     await page.looksRight("alone");
   });
