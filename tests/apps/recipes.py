@@ -1,4 +1,4 @@
-"""Reads the settings from docs/integrations/applications.md, so that the checks run what the manual recommends."""
+"""Reads the settings from docs/integrations/applications.md, so that the checks run what it recommends."""
 import pathlib
 import re
 

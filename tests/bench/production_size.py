@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """tests/bench/production_size.py BUILD: kills, drains, adds and restarts members of the manual's size.
 
-Three members and one of another region run the file of docs/operations/deployment.md, with a capacity in proportion to
-the sessions. A steady load checks every answer meanwhile. The run fails if an answer is wrong, a member
-copies from the other region, or a drain in a region with room times out. Five million sessions need 8 GiB of
-memory with room, and 20 GiB when the members are full.
+Three members and one of another region run the file of docs/operations/deployment.md, with a capacity in
+proportion to the sessions. A steady load checks every answer meanwhile. The run fails if an answer is wrong,
+a member copies from the other region, or a drain in a region with room times out. Five million sessions need
+8 GiB of memory with room, and 20 GiB when the members are full.
 """
 import argparse
 import contextlib

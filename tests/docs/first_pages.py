@@ -15,7 +15,7 @@ CODE_OR_LINK_TARGET = re.compile(r"`[^`]*`|\]\([^)\s]+\)")
 
 
 def is_for_users(path):
-    return path == pathlib.Path("README.md") or path.is_relative_to("docs") and not path.is_relative_to(INTERNALS)
+    return str(path) == "README.md" or path.is_relative_to("docs") and not path.is_relative_to(INTERNALS)
 
 
 def uses_of(words, page):
@@ -49,7 +49,7 @@ def fault_cases(top, pages):
                               for _, text in pages[FAULT_TESTS].prose if text.startswith("|"))
     listed = {fault for fault, _ in rows}
     for fault in faults:
-        yield f"{FAULTS}: '{fault}' has a test", None if fault in listed else f"names no test in {FAULT_TESTS}"
+        yield f"{FAULTS}: '{fault}' has a test", None if fault in listed else f"has none in {FAULT_TESTS}"
     for fault, test in rows:
         unknown = None if fault in faults else f"is no heading of {FAULTS}"
         yield f"{FAULT_TESTS}: the test of '{fault}'", problem_of_test(top, test) or unknown
@@ -62,5 +62,6 @@ def cases(top, pages):
             found = [*uses_of(INTERNAL_TERM, page), *links_to_internals(page)]
             yield f"{path}: needs no internals", "; ".join(found) or None
         if is_for_users(path):
-            yield f"{path}: says 'partition' or 'shortened' instead of 'cut'", "; ".join(uses_of(CUT, page)) or None
+            uses = "; ".join(uses_of(CUT, page))
+            yield f"{path}: says 'partition' or 'shortened' instead of 'cut'", uses or None
     yield from fault_cases(top, pages)

@@ -13,8 +13,8 @@ from support import HERE, in_thread
 from test_servers import stack  # noqa: F401
 
 SERVER = pathlib.Path(os.environ["GEOLRU_TEST_BUILD"]) / "server/geolru-server"
-RECIPE = re.search(r"```python\n(servers = .*?)```", (HERE / "../../docs/operations/deployment.md").read_text("utf-8"),
-                   re.S)[1]
+RECIPE = re.search(r"```python\n(servers = .*?)```",
+                   (HERE / "../../docs/operations/deployment.md").read_text("utf-8"), re.S)[1]
 
 
 def test_a_client_leaves_a_silent_machine(stack, tmp_path):  # noqa: F811

@@ -34,7 +34,8 @@ void Fallback::learn(Now now, const Members& members, const Hello& sender, bool 
       if (member.serves) serving.push_back(member.address);
     }
     if (!all.empty()) region.members = serving.empty() ? all : serving;
-    const bool is_known = !region.members.empty() || region.name == options_.region || region.name == sender.region;
+    const bool is_known =
+        !region.members.empty() || region.name == options_.region || region.name == sender.region;
     if (is_known || !is_present || std::exchange(region.has_warned, true)) continue;
     outbox_.log(now, Severity::warning, Topic::similar_region, region.name, "fallback_regions names ",
                 Quoted{region.name}, ", but no member of that region is known; check its spelling");
@@ -72,7 +73,8 @@ bool Fallback::agrees(const Members& members, const Hello& host) {
 bool Fallback::has_caught_up(Now now, const Hello& hello, const FollowerUpdate& first) {
   constexpr Ms patience{30'000}, progress_min{100};
   Ms lag{0};
-  for (const Origin host : hosts_) lag = std::max(lag, first.now.ms() - crdt::find_stamp(first.watermarks, host).ms());
+  for (const Origin host : hosts_)
+    lag = std::max(lag, first.now.ms() - crdt::find_stamp(first.watermarks, host).ms());
   Region& region = regions_[rank_of(hello.region)];
   region.has_answered = true;
   if (lag < region.least_lag - progress_min) {
