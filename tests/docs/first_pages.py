@@ -49,7 +49,8 @@ def fault_cases(top, pages):
                               for _, text in pages[FAULT_TESTS].prose if text.startswith("|"))
     listed = {fault for fault, _ in rows}
     for fault in faults:
-        yield f"{FAULTS}: '{fault}' has a test", None if fault in listed else f"has none in {FAULT_TESTS}"
+        problem = None if fault in listed else f"names no test in {FAULT_TESTS}"
+        yield f"{FAULTS}: '{fault}' has a test", problem
     for fault, test in rows:
         unknown = None if fault in faults else f"is no heading of {FAULTS}"
         yield f"{FAULT_TESTS}: the test of '{fault}'", problem_of_test(top, test) or unknown
