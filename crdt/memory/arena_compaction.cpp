@@ -22,6 +22,9 @@ constexpr std::size_t partial_slabs_part = 16;
 constexpr std::size_t lagging_part = 10;
 constexpr std::size_t lagging_margin = 1'792 * 1024;
 constexpr unsigned futile_rounds_max = 8;
+/// A block that cannot move is dropped, however recently it was used. So moves may exceed 1.15 times the
+/// capacity by `headroom_max`, which fades out as those 15 % grow enough to hold a slab of each size class.
+constexpr std::size_t headroom_max = 3 * 1024 * 1024, headroom_ends_at = 56 * 1024 * 1024;
 
 std::size_t allowance_for_partial_slabs(std::size_t capacity) {
   return partial_slabs_bytes - std::min(partial_slabs_bytes, capacity / partial_slabs_part);
@@ -87,8 +90,9 @@ bool Arena::should_compact(std::size_t held_beside) {
 }
 
 void Arena::begin_compaction(std::size_t held_beside) noexcept {
+  const std::size_t headroom = (headroom_ends_at - std::min(headroom_ends_at, capacity_)) / 8;
   // Dropping values releases no pinned area, so those do not count.
-  const std::size_t most = capacity_ / 20 * 23 + 2 * allowance_for_partial_slabs(capacity_) + pinned_bytes();
+  const std::size_t most = capacity_ / 20 * 23 + std::min(headroom, headroom_max) + pinned_bytes();
   // One more area is granted in any case: it may take in the last blocks of many.
   held_to_move_max_.store(
       std::max(most - std::min(most, held_beside + area_bytes()), held_bytes() + area_bytes() * 3 / 2),
