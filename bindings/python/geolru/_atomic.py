@@ -88,7 +88,7 @@ class Atomic(Base):
         `add`, `take`, `increment`, `expire` and `modify` are atomic within a healthy region, and cost one
         local round trip. They are no lock for correctness: regions and the sides of a partition decide
         independently. They raise Unreachable if the key's decider does not answer within `timeout`, which
-        defaults to `fetch_timeout`. With `alone_if_unreachable`, this node then decides by itself.
+        defaults to `fetch_timeout`. With `alone_if_unreachable`, a member then decides by itself.
         """
         terms = _terms(ttl, tags, timeout, alone_if_unreachable)
         return self._decide(_decisions.add, key, value, terms)
