@@ -80,6 +80,11 @@ TEST_CASE_METHOD(Sites, "fallback: a follower stays away from a host that hears 
   CHECK(node.stats().links_opened == 1);
 }
 
+TEST_CASE_METHOD(Sites, "fallback: a follower warns if a typo makes it a guest at home", "[follow]") {
+  CHECK(worker({"eu", "us"}, "EU").logged("check its spelling"));
+  CHECK_FALSE(worker({"eu", "us"}, "edge").logged("check its spelling"));
+}
+
 TEST_CASE_METHOD(Sites, "fallback: a partition between regions moves no follower", "[follow]") {
   isolate(eu);
   wires.run(Ms{GENERATE(10'000, 400'000)});

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "crdt/text.hpp"
 #include "gossip/liveness/silence.hpp"
 
 namespace geolru::gossip {
@@ -23,6 +24,13 @@ void Fallback::learn(Now now, const Members& members, const Hello& sender, bool 
   for (const Member& member : members.members) {
     foreign_.insert(member.address);
     if (member.serves && member.region == sender.region) hosts_.push_back(member.origin);
+  }
+  const bool is_misspelt =
+      sender.region != options_.region && text::looks_alike(sender.region, options_.region);
+  if (is_misspelt && !std::exchange(regions_.front().has_warned, true)) {
+    outbox_.log(now, Severity::warning, Topic::similar_region, options_.region, "the region ",
+                Quoted{options_.region}, " of this follower differs from ", Quoted{sender.region},
+                "; check its spelling");
   }
   for (Region& region : regions_) {
     std::vector<Address> all, serving;

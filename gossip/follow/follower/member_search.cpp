@@ -197,7 +197,7 @@ std::optional<MemberSearch::Contact> MemberSearch::on_members(Now now, const Mem
   } else if (!is_home && !(contact_->is_abroad && targets().empty())) {
     dial_next(now);
   } else if (!is_home && !present_ && !fallback_.agrees(members, hello)) {
-    fail(now, Words{"it still hears a serving member of a region that this follower prefers"});
+    fail(now, Words{"it is a fallback, and reports that a preferred region is still up"});
   } else if (returns && contact_->has_passed != hello.origin) {
     contact_->is_on_trial = true;
     outbox_.send(contact_->link, FollowerCall{.errand = errand::Attach{}});
