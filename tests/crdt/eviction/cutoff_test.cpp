@@ -65,11 +65,11 @@ TEST_CASE_METHOD(Large, "cutoff: unread copies go long before owned entries", "[
 }
 
 TEST_CASE("cutoff: many small keys in use stay through a flood of a few large values", "[eviction]") {
-  Store store{{.capacity_bytes = 8 << 20}, Large::self};
+  Store store{{.capacity_bytes = 16 << 20}, Large::self};
   for (int i = 0; i < 4'000; ++i) store.set(Large::key(i), std::string(200, 'v'), Large::hour, at(0));
-  for (int page = 1; page <= 1'000; ++page) {
-    store.set(Large::key(-page), std::string(32'000, 'v'), Large::hour, at(0));
-    for (int i = 0; page % 20 == 0 && i < 4'000; ++i) REQUIRE(store.get(Large::key(i), at(0)));
+  for (int page = 1; page <= 600; ++page) {
+    store.set(Large::key(-page), std::string(100'000, 'v'), Large::hour, at(0));
+    for (int i = 0; page % 12 == 0 && i < 4'000; ++i) REQUIRE(store.get(Large::key(i), at(0)));
   }
 }
 
