@@ -21,7 +21,7 @@ class Port {
 
   /// Returns a recent value of Health::joining.
   [[nodiscard]] virtual bool is_joining() const = 0;
-  /// Returns true if a follower's copies come from another region, whose confirmations do not wait for it.
+  /// Returns true if this node follows a member of a fallback region. Its copies may then lack a confirmed write.
   [[nodiscard]] virtual bool is_guest() const = 0;
   /// Returns true if the node is a member that has no connections, and is neither joining nor behind.
   [[nodiscard]] virtual bool is_alone() const = 0;

@@ -133,7 +133,7 @@ Counting::Counting(Core& core, std::string_view name, std::int64_t amount, crdt:
     return std::string{crdt::cell_prefix}.append(window_name).append(region).append(1, '\0').append(name);
   };
 
-  // A guest counts in the cell of its host, which decides its calls.
+  // A follower in a fallback region adds to that region's counter, since that region executes its calls.
   std::string key = cell_of(core.region);
   const auto list_cells = [&](gossip::Engine& engine, gossip::Now at) {
     for (const std::string& region : engine.other_regions(at)) {

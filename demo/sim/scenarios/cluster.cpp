@@ -242,7 +242,7 @@ void Cluster::loads_in_stampedes() {
     });
   };
   if (!std::ranges::all_of(world_.members_up(), is_in_step)) return;
-  // Members still copy values after they agree, and no value may delay a lease's messages beyond 20 ms.
+  // The lease check assumes delays of at most 20 ms. If one value takes longer, the link's limit is lifted.
   const bool is_narrow = faults_.bytes_per_s != 0 && faults_.value_bytes_max > faults_.bytes_per_s / 50;
   if (is_narrow) world_.pass(world_.network().set_rate(0) + 5s);
   leases_.expect_promptness(true);

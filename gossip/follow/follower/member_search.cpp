@@ -78,7 +78,7 @@ void MemberSearch::on_tick(Now now) {
   if (const std::vector<std::string> left = targets(); !left.empty()) {
     contact_ = Contact{.target = *tried_.insert(left.front()).first};
   } else if (fallback_.is_enabled() && !present_ && !skipped_.empty()) {
-    // Only the link to the last member may have failed, so that member comes before any other region.
+    // The lost member may still be running, so it is tried again before any other region.
     contact_ = Contact{.target = std::exchange(skipped_, {})};
   } else if (const std::optional<std::string> abroad = fallback_.next_target(ranks)) {
     contact_ = Contact{.target = *abroad, .is_abroad = true};

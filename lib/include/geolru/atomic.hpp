@@ -136,7 +136,7 @@ struct EntryChange {
   bool is_save = false;
   std::int64_t amount = 0;
   /// For `expire` and `increment`: the change applies to whatever entry the key has, so it never conflicts.
-  /// It is `declined`, without a `Swapped::turn`, where `Cache::expire` or `Cache::increment` would be.
+  /// If `Cache::expire` or `Cache::increment` would decline, so does the swap, and it sets no `Swapped::turn`.
   bool is_unconditional = false;
 };
 
