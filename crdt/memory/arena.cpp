@@ -20,6 +20,8 @@ namespace {
 constexpr std::size_t link_bytes = 8;  // of a free block; its first two hold the offset of the next
 constexpr std::size_t prefetched_bytes_max = 1'280;
 constexpr unsigned range_log2_max = 42;
+/// While much memory is unused, a block may lie in a slab of one of this many larger classes.
+constexpr unsigned borrowed_classes = 2;
 
 /// A smaller cache takes its blocks from the heap: a slab for each size would be many times its capacity.
 constexpr std::size_t capacity_in_range_min = 1024 * 1024;
@@ -75,7 +77,7 @@ Arena& Arena::of(const void* block, Home home) {
 }
 
 void* Arena::allocate(std::size_t bytes, Home& home) {
-  void* const memory = range_.size() != 0 ? allocate(bytes, home, Mode{}) : nullptr;
+  void* const memory = range_.size() != 0 ? allocate(bytes, home, false) : nullptr;
   if (memory != nullptr) return memory;
   // There are no addresses, or all are in use, for blocks that others still refer to perhaps.
   home = Home::heap;
@@ -84,10 +86,10 @@ void* Arena::allocate(std::size_t bytes, Home& home) {
   return on_heap;
 }
 
-void* Arena::allocate(std::size_t bytes, Home& home, Mode mode) noexcept {
+void* Arena::allocate(std::size_t bytes, Home& home, bool any_stripe) noexcept {
   home = is_mapped(bytes) ? Home::mapped : Home{static_cast<std::uint8_t>(range_.log2())};
-  if (bytes <= SizeClass::bytes_max) return allocate_in_slab(SizeClass::of(bytes), mode);
-  return is_mapped(bytes) ? allocate_mapped(bytes, mode) : allocate_slot(bytes, mode);
+  if (bytes <= SizeClass::bytes_max) return allocate_in_slab(SizeClass::of(bytes), any_stripe);
+  return is_mapped(bytes) ? allocate_mapped(bytes) : allocate_slot(bytes);
 }
 
 void Arena::free(void* memory, Home home, std::size_t bytes) noexcept {
@@ -96,12 +98,6 @@ void Arena::free(void* memory, Home home, std::size_t bytes) noexcept {
   Arena& arena = of(memory, home);
   if (!arena.is_of_this_process()) return;
   bytes <= SizeClass::bytes_max ? arena.free_in_slab(memory) : arena.free_slot(memory, bytes);
-}
-
-bool Arena::add_held(std::size_t bytes, std::size_t limit) noexcept {
-  if (held_.fetch_add(bytes, std::memory_order_relaxed) + bytes <= limit) return true;
-  held_.fetch_sub(bytes, std::memory_order_relaxed);
-  return false;
 }
 
 std::size_t Arena::allocated_bytes() const {
@@ -113,7 +109,7 @@ std::size_t Arena::allocated_bytes() const {
 
 // -- In slabs ----------------------------------------------------------------------------------------
 
-void* Arena::allocate_in_slab(SizeClass size_class, Mode mode) noexcept {
+void* Arena::allocate_in_slab(SizeClass size_class, bool any_stripe) noexcept {
   const std::size_t own = ThreadNumber::get() & (stripe_count_ - 1);
   {
     Stripe& stripe = stripes_[own];
@@ -121,19 +117,27 @@ void* Arena::allocate_in_slab(SizeClass size_class, Mode mode) noexcept {
     if (void* const memory = take_from_partial(stripe, size_class)) [[likely]]
       return memory;
   }
-  return allocate_elsewhere(size_class, own, mode);
+  return allocate_elsewhere(size_class, own, any_stripe);
 }
 
 /// Called if the stripe `own` has no free block of this size.
-[[gnu::noinline]] void* Arena::allocate_elsewhere(SizeClass size_class, std::size_t own, Mode mode) noexcept {
-  for (std::size_t i = 1; mode.any_stripe && i < stripe_count_; ++i) {
+[[gnu::noinline]] void* Arena::allocate_elsewhere(SizeClass size_class, std::size_t own,
+                                                  bool any_stripe) noexcept {
+  for (std::size_t i = 1; any_stripe && i < stripe_count_; ++i) {
     Stripe& stripe = stripes_[(own + i) & (stripe_count_ - 1)];
     const Lock lock{stripe.mutex};
     if (void* const memory = take_from_partial(stripe, size_class)) return memory;
   }
   Stripe& stripe = stripes_[own];
   const Lock lock{stripe.mutex};
-  Slab* const slab = take_slab(size_class, own, mode.held_max);
+  // A partly used slab of every class would exceed the bound on a small cache's memory.
+  if (excess_bytes() > capacity_ / 8 + partial_slabs_bytes + pinned_bytes()) {
+    const unsigned last = std::min(size_class.number() + borrowed_classes, SizeClass::count - 1);
+    for (unsigned larger = size_class.number() + 1; larger <= last; ++larger) {
+      if (void* const memory = take_from_partial(stripe, SizeClass{larger})) return memory;
+    }
+  }
+  Slab* const slab = take_slab(size_class, own);
   if (slab == nullptr) return nullptr;
   stripe.partial_slabs[size_class.number()].push(*slab);
   return take_block(stripe, *slab);
@@ -200,16 +204,15 @@ void Arena::free_in_slab(void* memory) noexcept {
   drop_holder();
 }
 
-/// Takes a free slab from the first area that has one, so that later areas become empty. Returns null if that
-/// would exceed `held_max`, or if the system has no memory.
-[[gnu::noinline]] Slab* Arena::take_slab(SizeClass size_class, std::size_t stripe,
-                                         std::size_t held_max) noexcept {
+/// Takes a free slab from the first area that has one, so that later areas become empty. Returns null if the
+/// system has no memory.
+[[gnu::noinline]] Slab* Arena::take_slab(SizeClass size_class, std::size_t stripe) noexcept {
   const Lock lock{mutex_};
   const auto has_space = [&](const Area& area) {
     return area.is_held && area.free_slabs != 0 && !area.is_leaving.load(std::memory_order_relaxed);
   };
   while (first_with_space_ < areas_end_ && !has_space(areas_[first_with_space_])) ++first_with_space_;
-  if (first_with_space_ == areas_end_ && !reopen_area() && !hold_area(held_max)) return nullptr;
+  if (first_with_space_ == areas_end_ && !reopen_area() && !hold_area()) return nullptr;
   Area& area = areas_[first_with_space_];
   if (area.free_slabs == all_slabs()) --empty_areas_;
   const auto at = static_cast<std::size_t>(std::countr_zero(area.free_slabs));
@@ -245,17 +248,15 @@ bool Arena::reopen_area() noexcept {
 }
 
 /// Obtains memory for the first area that has none, and makes it the first area with free slabs.
-bool Arena::hold_area(std::size_t held_max) noexcept {
+bool Arena::hold_area() noexcept {
   std::size_t number = areas_end_;
   for (std::size_t each = 1; given_areas_ != 0 && number == areas_end_; ++each) {
     if (!areas_[each].is_held) number = each;
   }
-  if (number == areas_.size() || !add_held(area_bytes(), held_max)) return false;
+  if (number == areas_.size()) return false;
   std::byte* const first = range_.begin() + number * area_bytes();
-  if (!range_.open(first, area_bytes(), area_bytes() == huge_page_bytes)) {
-    held_.fetch_sub(area_bytes(), std::memory_order_relaxed);
-    return false;
-  }
+  if (!range_.open(first, area_bytes(), area_bytes() == huge_page_bytes)) return false;
+  held_.fetch_add(area_bytes(), std::memory_order_relaxed);
   poison(first, area_bytes());
   number == areas_end_ ? ++areas_end_ : --given_areas_;
   areas_[number].is_held = true;
@@ -304,10 +305,9 @@ std::uint64_t Arena::all_slots(unsigned paged_class) {
   return (std::uint64_t{1} << paged_slab_bytes / (pages_of(paged_class) * page_bytes)) - 1;
 }
 
-[[gnu::noinline]] void* Arena::allocate_slot(std::size_t bytes, Mode mode) noexcept {
+[[gnu::noinline]] void* Arena::allocate_slot(std::size_t bytes) noexcept {
   const unsigned paged_class = paged_class_of(bytes);
   const std::size_t slot_bytes = pages_of(paged_class) * page_bytes;
-  if (!add_held(footprint(bytes), mode.held_max)) return nullptr;
   std::byte* memory = nullptr;
   {
     const Lock lock{mutex_};
@@ -320,10 +320,8 @@ std::uint64_t Arena::all_slots(unsigned paged_class) {
       memory = memory_of_paged(*slab) + at * slot_bytes;
     }
   }
-  if (memory == nullptr) {
-    held_.fetch_sub(footprint(bytes), std::memory_order_relaxed);
-    return nullptr;
-  }
+  if (memory == nullptr) return nullptr;
+  held_.fetch_add(footprint(bytes), std::memory_order_relaxed);
   allocated_beside_.fetch_add(footprint(bytes), std::memory_order_relaxed);
   unpoison(memory, footprint(bytes));
   return memory;
@@ -377,14 +375,11 @@ void Arena::add_paged(unsigned paged_class) noexcept {
 
 // -- By themselves -----------------------------------------------------------------------------------
 
-[[gnu::noinline]] void* Arena::allocate_mapped(std::size_t bytes, Mode mode) noexcept {
+[[gnu::noinline]] void* Arena::allocate_mapped(std::size_t bytes) noexcept {
   const std::size_t held = footprint(bytes);
-  if (!add_held(held, mode.held_max)) return nullptr;
   void* const memory = map_pages(held);
-  if (memory == nullptr) {
-    held_.fetch_sub(held, std::memory_order_relaxed);
-    return nullptr;
-  }
+  if (memory == nullptr) return nullptr;
+  held_.fetch_add(held, std::memory_order_relaxed);
   holders_.fetch_add(1, std::memory_order_relaxed);
   allocated_beside_.fetch_add(held, std::memory_order_relaxed);
   return new (memory) MappedHeader{this, 0} + 1;

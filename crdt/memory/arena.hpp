@@ -1,5 +1,5 @@
 // crdt/memory/arena.hpp – memory in which the blocks of one cache live. Thread-safe.
-// A cache can move or drop any block, so its memory can be compacted: what is held stays near what is
+// A cache can move any block, so its memory can be compacted: what is held stays near what is
 // allocated, also when the sizes of values change. Three kinds of blocks:
 // - up to 16 KiB: in slabs of 64 KiB, each of one size class, as in Bonwick 1994. Slabs lie in areas of up to
 //   a huge page,
@@ -14,7 +14,6 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <limits>
 #include <memory>
 #include <vector>
 
@@ -69,7 +68,7 @@ class Arena {
   }
 
   // -- Compaction ------------------------------------------------------------------------------------
-  // The owner asks whether a round is needed, begins it, moves or drops each of its blocks that is leaving,
+  // The owner asks whether a round is needed, begins it, moves each of its blocks that is leaving,
   // and ends the round. The owner serialises these calls, except for `is_leaving` and `allocate_to_move`.
 
   /// Returns whether the arena's memory plus `held_beside`, which the owner uses for other things, exceeds
@@ -78,24 +77,24 @@ class Arena {
   [[nodiscard]] bool should_compact(std::size_t held_beside);
   /// Begins a round by choosing the emptiest areas. Nothing more is allocated in them.
   void begin_compaction(std::size_t held_beside) noexcept;
-  /// Returns whether the held memory is near the limit at which `allocate_to_move` fails.
-  [[nodiscard]] bool is_tight() const {
-    return held_bytes() > held_to_move_max_.load(std::memory_order_relaxed) / 20 * 19;
-  }
+  /// Returns whether the held memory is so near its bound that the round must hurry.
+  [[nodiscard]] bool is_tight() const { return held_bytes() > held_tight_.load(std::memory_order_relaxed); }
   /// Returns by how much the unused memory exceeds about a tenth of the capacity, while a round is under way
   /// that may release it. Otherwise returns 0.
   [[nodiscard]] std::size_t compaction_lag() const { return is_compacting() ? lag_of_round() : 0; }
   [[nodiscard]] bool is_compacting() const { return is_compacting_.load(std::memory_order_acquire); }
-  /// Whether a block should be moved or dropped.
+  /// Whether a block should be moved.
   [[nodiscard]] bool is_leaving(const void* block) const {
     const std::uintptr_t offset =
         reinterpret_cast<std::uintptr_t>(block) - reinterpret_cast<std::uintptr_t>(range_.begin());
     const std::size_t area = offset >> area_log2_;
     return area < areas_.size() && areas_[area].is_leaving.load(std::memory_order_relaxed);
   }
-  /// Like `allocate`, for a block that is being moved. Returns null if the arena would have to hold too much
-  /// memory; the caller should then drop the block.
-  [[nodiscard]] void* allocate_to_move(std::size_t bytes, Home& home) noexcept;
+  /// Like `allocate`, for a block that is being moved. Prefers a free block of any stripe to a new slab.
+  /// Returns null if the system has no memory.
+  [[nodiscard]] void* allocate_to_move(std::size_t bytes, Home& home) noexcept {
+    return allocate(bytes, home, true);
+  }
   /// Ends a round. Chosen areas that still have blocks remain leaving, and count as pinned until they are
   /// empty or needed again.
   void end_compaction() noexcept;
@@ -129,15 +128,12 @@ class Arena {
   struct Owner {
     Arena* arena;
   };
-  /// Limits of one allocation.
-  struct Mode {
-    // The allocation fails if the arena would hold more than this.
-    std::size_t held_max = std::numeric_limits<std::size_t>::max();
-    bool any_stripe = false;  // Use a free block of any stripe before taking a new slab.
-  };
 
   /// Maximum size of the empty areas that are kept for later allocations. One area is always allowed.
   static constexpr std::size_t empty_bytes_max = 512 * 1024;
+  /// Each size class has a slab that is partly used, which no compaction fills. A small cache tolerates up to
+  /// this much more unused memory for them.
+  static constexpr std::size_t partial_slabs_bytes = 1'536 * 1024;
   static constexpr std::size_t stripe_share = 64 * 1024 * 1024;  // of the capacity, for each stripe
   static constexpr std::size_t stripes_max = 8;
   // Slots of whole pages: four sizes to a doubling.
@@ -159,25 +155,24 @@ class Arena {
   [[nodiscard]] static std::uint64_t all_slots(unsigned paged_class);
   [[nodiscard]] static Arena& of(const void* block, Home home);
 
-  [[nodiscard]] void* allocate(std::size_t bytes, Home& home, Mode mode) noexcept;
-  [[nodiscard]] void* allocate_in_slab(SizeClass size_class, Mode mode) noexcept;
+  [[nodiscard]] void* allocate(std::size_t bytes, Home& home, bool any_stripe) noexcept;
+  [[nodiscard]] void* allocate_in_slab(SizeClass size_class, bool any_stripe) noexcept;
   [[nodiscard]] void* take_from_partial(Stripe& stripe, SizeClass size_class) noexcept REQUIRES(stripe.mutex);
-  [[nodiscard]] void* allocate_elsewhere(SizeClass size_class, std::size_t own, Mode mode) noexcept;
+  [[nodiscard]] void* allocate_elsewhere(SizeClass size_class, std::size_t own, bool any_stripe) noexcept;
   [[nodiscard]] static std::byte* next_block(const Slab& slab);
   [[nodiscard]] static void* take_block(Stripe& stripe, Slab& slab) noexcept REQUIRES(stripe.mutex);
-  [[nodiscard]] void* allocate_slot(std::size_t bytes, Mode mode) noexcept;
-  [[nodiscard]] void* allocate_mapped(std::size_t bytes, Mode mode) noexcept;
+  [[nodiscard]] void* allocate_slot(std::size_t bytes) noexcept;
+  [[nodiscard]] void* allocate_mapped(std::size_t bytes) noexcept;
   void free_in_slab(void* memory) noexcept;
   void free_slot(void* memory, std::size_t bytes) noexcept;
   static void free_mapped(void* memory, std::size_t bytes) noexcept;
 
-  [[nodiscard]] Slab* take_slab(SizeClass size_class, std::size_t stripe, std::size_t held_max) noexcept;
+  [[nodiscard]] Slab* take_slab(SizeClass size_class, std::size_t stripe) noexcept;
   [[nodiscard]] bool reopen_area() noexcept REQUIRES(mutex_);
-  [[nodiscard]] bool hold_area(std::size_t held_max) noexcept REQUIRES(mutex_);
+  [[nodiscard]] bool hold_area() noexcept REQUIRES(mutex_);
   void give_slab(Slab& slab) noexcept;
   void give_area(Area& area, std::size_t number) noexcept REQUIRES(mutex_);
   void add_paged(unsigned paged_class) noexcept REQUIRES(mutex_);
-  [[nodiscard]] bool add_held(std::size_t bytes, std::size_t limit) noexcept;
   void drop_holder() noexcept;
 
   [[nodiscard]] std::size_t number_of(const Slab& slab) const {
@@ -200,6 +195,7 @@ class Arena {
   [[nodiscard]] std::byte* first_paged() const { return range_.begin() + range_.size() / 2; }
   [[nodiscard]] std::size_t live_bytes(std::size_t area) const;
   [[nodiscard]] std::size_t excess_bytes() const;
+  [[nodiscard]] std::size_t allowance_for_partial_slabs() const;
   [[nodiscard]] std::size_t excess_max() const;
   [[nodiscard]] std::size_t lag_of_round() const;
   [[nodiscard]] bool is_of_this_process() const {
@@ -234,7 +230,7 @@ class Arena {
 
   // Of the owner.
   std::atomic<bool> is_compacting_{false};
-  std::atomic<std::size_t> held_to_move_max_{0};
+  std::atomic<std::size_t> held_tight_{0};
   std::size_t excess_before_ = 0;  // the last round
   unsigned futile_rounds_ = 0;     // the last so many, up to a most
   std::atomic<unsigned> checks_to_skip_{0};

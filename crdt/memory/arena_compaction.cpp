@@ -1,6 +1,7 @@
 // crdt/memory/arena_compaction.cpp – chooses the areas that a round of compaction empties, and releases them.
 #include <algorithm>
 #include <array>
+#include <span>
 
 #include "crdt/memory/arena.hpp"
 
@@ -12,23 +13,11 @@ namespace {
 // Where little is allocated, so much of the capacity counts instead.
 constexpr std::size_t excess_part = 12;
 constexpr std::size_t excess_part_of_capacity = 32;
-/// Each size class has a slab that is partly used, which no compaction fills. A small cache tolerates up to
-/// this much more unused memory for them. The allowance falls by 1/16 of the capacity, so large caches have
-/// none.
-constexpr std::size_t partial_slabs_bytes = 1'536 * 1024;
-constexpr std::size_t partial_slabs_part = 16;
 /// A round lags by the unused memory beyond this part of the capacity. The margin counts as unused, too. It
 /// stands for the values that threads are writing meanwhile.
 constexpr std::size_t lagging_part = 10;
 constexpr std::size_t lagging_margin = 1'792 * 1024;
 constexpr unsigned futile_rounds_max = 8;
-/// A block that cannot move is dropped, however recently it was used. So moves may exceed 1.15 times the
-/// capacity by `headroom_max`, which fades out as those 15 % grow enough to hold a slab of each size class.
-constexpr std::size_t headroom_max = 3 * 1024 * 1024, headroom_ends_at = 56 * 1024 * 1024;
-
-std::size_t allowance_for_partial_slabs(std::size_t capacity) {
-  return partial_slabs_bytes - std::min(partial_slabs_bytes, capacity / partial_slabs_part);
-}
 
 /// A histogram of areas by fill, and the number to empty of each: the emptiest first.
 class AreaChoice {
@@ -70,9 +59,14 @@ std::size_t Arena::live_bytes(std::size_t area) const {
 
 std::size_t Arena::excess_bytes() const { return held_bytes() - std::min(held_bytes(), allocated_bytes()); }
 
+/// The allowance falls by 1/16 of the capacity, so large caches have none.
+std::size_t Arena::allowance_for_partial_slabs() const {
+  return partial_slabs_bytes - std::min(partial_slabs_bytes, capacity_ / 16);
+}
+
 std::size_t Arena::excess_max() const {
   return std::max(allocated_bytes() / excess_part, capacity_ / excess_part_of_capacity) +
-         empty_areas_max() * area_bytes() + allowance_for_partial_slabs(capacity_);
+         empty_areas_max() * area_bytes() + allowance_for_partial_slabs();
 }
 
 std::size_t Arena::lag_of_round() const {
@@ -90,36 +84,43 @@ bool Arena::should_compact(std::size_t held_beside) {
 }
 
 void Arena::begin_compaction(std::size_t held_beside) noexcept {
-  const std::size_t headroom = (headroom_ends_at - std::min(headroom_ends_at, capacity_)) / 8;
-  // Dropping values releases no pinned area, so those do not count.
-  const std::size_t most = capacity_ / 20 * 23 + std::min(headroom, headroom_max) + pinned_bytes();
-  // One more area is granted in any case: it may take in the last blocks of many.
-  held_to_move_max_.store(
-      std::max(most - std::min(most, held_beside + area_bytes()), held_bytes() + area_bytes() * 3 / 2),
-      std::memory_order_relaxed);
+  // Moves release no pinned area, so those do not count.
+  const std::size_t most = capacity_ / 20 * 23 + pinned_bytes();
+  const std::size_t bound =
+      std::max(most - std::min(most, held_beside + area_bytes()), held_bytes() + area_bytes() * 3 / 2);
+  held_tight_.store(bound / 20 * 19, std::memory_order_relaxed);
   excess_before_ = excess_bytes();
   const Lock lock{mutex_};
   // Areas that an earlier round could not empty are tried again: their blocks may no longer be pinned.
-  const std::size_t expected = excess_max() / 3 + allowance_for_partial_slabs(capacity_) / 2 + pinned_bytes();
+  const std::size_t expected = excess_max() / 3 + allowance_for_partial_slabs() / 2 + pinned_bytes();
   const std::size_t count = (excess_before_ - std::min(excess_before_, expected)) / area_bytes() + 1;
   const auto is_choice = [&](const Area& area) {
     return area.is_held && area.free_slabs != all_slabs() && !area.is_leaving.load(std::memory_order_relaxed);
   };
+  // Moves gain nothing in a size class that has less than a slab of free blocks, so its slabs count as full.
+  std::array<std::size_t, SizeClass::count> free_blocks{};
+  for (const Slab& slab : std::span{slabs_.get(), areas_end_ * slabs_per_area()}) {
+    const std::size_t used = slab.used.load(std::memory_order_relaxed);
+    if (used != 0 && !is_in_leaving_area(slab)) free_blocks[slab.size_class] += slab.blocks - used;
+  }
+  const auto needed_bytes = [&](std::size_t area) {
+    std::size_t bytes = 0;
+    for (const Slab& slab : std::span{&slabs_[area * slabs_per_area()], slabs_per_area()}) {
+      const std::size_t used = slab.used.load(std::memory_order_relaxed);
+      bytes += used != 0 && free_blocks[slab.size_class] < slab.blocks ? slab_bytes : used * slab.block_bytes;
+    }
+    return bytes;
+  };
   AreaChoice choice;
   for (std::size_t number = 1; number < areas_end_; ++number) {
-    if (is_choice(areas_[number])) choice.add(live_bytes(number), area_bytes());
+    if (is_choice(areas_[number])) choice.add(needed_bytes(number), area_bytes());
   }
   choice.choose(count);
   for (std::size_t number = 1; number < areas_end_; ++number) {
-    if (is_choice(areas_[number]) && choice.takes(live_bytes(number), area_bytes()))
+    if (is_choice(areas_[number]) && choice.takes(needed_bytes(number), area_bytes()))
       areas_[number].is_leaving.store(true, std::memory_order_relaxed);
   }
   is_compacting_.store(true, std::memory_order_release);
-}
-
-void* Arena::allocate_to_move(std::size_t bytes, Home& home) noexcept {
-  return allocate(bytes, home,
-                  Mode{.held_max = held_to_move_max_.load(std::memory_order_relaxed), .any_stripe = true});
 }
 
 void Arena::end_compaction() noexcept {

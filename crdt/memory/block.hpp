@@ -76,7 +76,7 @@ class Block {
     kept_.provenance = static_cast<std::uint8_t>(provenance) & provenance_mask;
     kept_.arrived_after = after.code();
   }
-  /// The same once more, where compaction wants it. Null: it should rather be dropped.
+  /// The same once more, where compaction wants it. Returns null if the system has no memory.
   [[nodiscard]] Block* make_moved(Arena& arena) const noexcept;
 
   // -- By any thread ---------------------------------------------------------------------------------

@@ -226,14 +226,12 @@ TEST_CASE("memory: a store takes new settings, frees and ends without any", "[me
   CHECK_FALSE(throws_when_failing(0, [&] { store.reset(); }));
 }
 
-TEST_CASE("memory: a value that compaction cannot move leaves a stub or a floor", "[memory]") {
+TEST_CASE("memory: a value that compaction cannot move stays", "[memory]") {
   constexpr std::size_t count = 6'500;
   Store store{{.capacity_bytes = 32 << 20}, self};
   // Each size lies in areas of its own, so that a block moves to a new slab.
   const auto value_of = [](std::size_t i) { return std::string(1'000 + i, 'v'); };
-  std::vector<Hlc> stamps;
-  for (std::size_t i = 0; i < count; ++i)
-    stamps.push_back(store.set(std::to_string(i), value_of(i), ttl, at(0)).stamp.hlc);
+  for (std::size_t i = 0; i < count; ++i) store.set(std::to_string(i), value_of(i), ttl, at(0));
   for (std::size_t i = 0; i < count; i += 2) store.erase(std::to_string(i), at(0));
   // These fit the capacity, but not beside slabs that are half used.
   const std::string large(60'000, 'l');
@@ -245,13 +243,9 @@ TEST_CASE("memory: a value that compaction cannot move leaves a stub or a floor"
     throws_when_failing(0, [&] { store.sweep(1'000, at(0)); });
     if (i % 10 == 9) REQUIRE(store.check() == "");
   }
-  CHECK(store.stats().evictions > 0);
-  const Hlc gc_horizon = find_stamp(store.gc_horizons(), self);
-  for (std::size_t i = 1; i < count; i += 2) {
-    CAPTURE(i);
-    const auto held = store.peek(store.hash(std::to_string(i)));
-    REQUIRE((held ? !held->block || held->block->value() == value_of(i) : gc_horizon >= stamps[i]));
-  }
+  CHECK(store.stats().evictions == 0);
+  for (std::size_t i = 1; i < count; i += 2)
+    REQUIRE(value_at(store, std::to_string(i), at(0)) == value_of(i));
 }
 
 TEST_CASE("memory: no origin is dropped without its floor where there is none", "[memory]") {

@@ -70,21 +70,29 @@ TEST_CASE("memory: whatever sizes follow each other, no more than 1.15 times the
   CHECK(held == store.stats().live);
 }
 
-TEST_CASE("memory: compaction drops few recent values of a small cache with all sizes", "[store][memory]") {
+TEST_CASE("memory: a small cache with all sizes keeps its recent values, and its bound", "[store][memory]") {
   const std::uint64_t seed = geolru::tests::seed_of_run();
-  CAPTURE(seed);
+  const std::size_t capacity = mib * GENERATE(1, 4, 8, 32);
+  CAPTURE(seed, capacity);
   std::mt19937_64 random{seed};
-  constexpr std::size_t capacity = 32 * mib;
-  constexpr int recent = 1'000;  // These fill an eighth of the cache.
+  const std::size_t recent = capacity / mib * 32;  // These fill an eighth of the cache.
   Store store{{.capacity_bytes = capacity, .replicated = false}, self};
-  int dropped = 0;
-  for (int i = 0; i < 30'000; ++i) {
-    const double size = std::exp2(3 + 12 * static_cast<double>(random() >> 11) * 0x1p-53);
-    store.set(std::to_string(i), std::string(static_cast<std::size_t>(size), 'v'), ttl, at(0));
-    dropped += i >= recent && !store.ttl(std::to_string(i - recent), at(0));
+  std::size_t written = 0, dropped = 0, most = 0;
+  const auto write = [&](std::size_t size) {
+    store.set(std::to_string(++written), std::string(size, 'v'), ttl, at(0));
+    dropped += written > recent && !store.ttl(std::to_string(written - recent), at(0));
+    if (written % 16 == 0) most = std::max(most, store.stats().resident_bytes);
+  };
+  const auto any_size = [&] {
+    return static_cast<std::size_t>(std::exp2(3 + 12 * static_cast<double>(random() >> 11) * 0x1p-53));
+  };
+  while (written < 20 * recent + 4'000) write(any_size());
+  // The smaller of these sizes may borrow the blocks that the larger leaves.
+  for (const std::size_t size : {16'000, 10'000}) {
+    for (std::size_t i = 0; i < 8 * recent; ++i) write(i % 2 == 0 ? size : any_size() / 4);
   }
-  CHECK(dropped < 100);
-  CHECK(store.stats().resident_bytes <= capacity / 100 * 115 + 4 * mib);
+  CHECK(dropped == 0);
+  CHECK(most <= capacity / 100 * 115 + 4 * mib);
 }
 
 TEST_CASE("memory: a small cache holds no slab for each size", "[store][memory]") {

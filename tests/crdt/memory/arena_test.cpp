@@ -66,10 +66,7 @@ class Owner {
       }
       Home home{};
       void* const memory = arena_->allocate_to_move(each.bytes, home);
-      if (memory == nullptr) {
-        drop(i);
-        continue;
-      }
+      REQUIRE(memory != nullptr);
       std::memcpy(memory, each.memory, each.bytes);
       Arena::free(each.memory, each.home, each.bytes);
       each.memory = static_cast<std::byte*>(memory);
@@ -296,20 +293,13 @@ TEST_CASE("arena: the emptiest areas leave", "[arena]") {
   CHECK(last < first + 2 * mib);
 }
 
-TEST_CASE("arena: blocks may move to one more area though much is held, and to no more", "[arena]") {
-  constexpr std::size_t capacity = 64 * mib, area = mib, bytes = 1'000;
-  Owner owner{capacity};
-  Arena& arena = owner.arena();
-  while (arena.held_bytes() < capacity / 4 * 5) owner.add(bytes);
-  const std::size_t before = arena.held_bytes();
-  arena.begin_compaction(0);
-  for (Held moved{.bytes = bytes}; arena.held_bytes() <= before + area; owner.held().push_back(moved)) {
-    moved.memory = static_cast<std::byte*>(arena.allocate_to_move(bytes, moved.home));
-    if (moved.memory == nullptr) break;
-    std::memset(moved.memory, moved.fill, bytes);
-  }
-  arena.end_compaction();
-  CHECK(arena.held_bytes() == before + area);
+TEST_CASE("arena: the only slab of a size class does not move", "[arena]") {
+  Owner owner{2 * mib};
+  for (const std::size_t bytes : class_sizes) owner.add(bytes);
+  const std::size_t before = owner.arena().held_bytes();
+  owner.compact();
+  CHECK(owner.moved == 0);
+  CHECK(owner.arena().held_bytes() == before);
 }
 
 TEST_CASE("arena: where addresses end, the heap goes on", "[arena]") {
