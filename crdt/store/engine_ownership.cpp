@@ -46,9 +46,7 @@ void EngineStore::own(KeyHash hash, std::optional<unsigned> band) {
   const LockedKey locked{*this, lookup_key(hash)};
   if (!locked.known.cell) return;
   Evictor& evictor = locked.shard.evictor();
-  band ? evictor.place(*locked.known.block(), *band, UseOrder::bands)
-       : Evictor::protect(*locked.known.block());
-  locked.known.cell.set_skips(0);
+  band ? evictor.place(locked.known.cell, *band, UseOrder::bands) : Evictor::protect(*locked.known.block());
   // The neighbour may have released its own copy, so its choice of the owner counts until the next review.
   evictor.copies().mark(*locked.known.block(), false);
   if (!evictor.owns(hash)) evictor.copies().put_off_review();
@@ -76,8 +74,7 @@ bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots, bool will_be_o
       if (!slot.cell || (evictor.shares_keys() && !evictor.owns(slot.meta.hash))) continue;
       Block& block = *slot.cell.block();
       if (!block.use().read)
-        will_be_offered&& block.is_copy() ? evictor.demote(block) : Evictor::protect(block);
-      slot.cell.set_skips(0);
+        will_be_offered&& block.is_copy() ? evictor.demote(slot.cell) : Evictor::protect(block);
       evictor.copies().mark(block, false);
     }
   });
@@ -87,8 +84,7 @@ void EngineStore::disown(KeyHash hash, bool is_in_use) {
   const LockedKey locked{*this, lookup_key(hash)};
   Block* const block = locked.known.block();
   if (block == nullptr) return;
-  if (!is_in_use) block->note_use({.tick = block->use().tick, .read = false});
-  locked.known.cell.set_skips(0);
+  if (!is_in_use) Evictor::set_use(locked.known.cell, {.tick = block->use().tick, .read = false});
   locked.shard.evictor().copies().correct(*block);
   locked.shard.evictor().copies().put_off_review();
 }

@@ -147,8 +147,7 @@ Applied EngineStore::restore(const Incoming& record, AdmittedHlc admitted, Saved
     locked.shard.evictor().copies().mark(*block, true);
     // Ages count back from the first tick of a shard, so all later uses are more recent.
     const auto age = std::min(static_cast<std::uint32_t>(use.age / shards_.size()), ticks::age_max);
-    block->note_use({.tick = (Evictor::first_tick - age) & ticks::mask, .read = use.was_read});
-    locked.known.cell.set_skips(0);
+    Evictor::set_use(locked.known.cell, {.tick = Evictor::first_tick - age, .read = use.was_read});
   }
   return applied;
 }
