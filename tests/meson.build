@@ -54,6 +54,7 @@ crdt_tests = files(
   'crdt/attributes_test.cpp',
   'crdt/audit_test.cpp',
   'crdt/bad_alloc_test.cpp',
+  'crdt/eviction/cold_hand_test.cpp',
   'crdt/eviction/cutoff_test.cpp',
   'crdt/eviction/hand_test.cpp',
   'crdt/eviction/keepers_test.cpp',

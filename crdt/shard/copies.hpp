@@ -109,6 +109,9 @@ class Copies {
     if (read_.note_turnover(index_.size() - kept, kept, weight)) budget_.set_reads_due();
     if (kept != 0 && read_kept_.note_turnover(index_.size(), 0, 0)) budget_.set_reads_due();
   }
+  void note_generation(std::size_t kept) {
+    if (shares_keys() && read_.note_generation(index_.size() - kept)) budget_.set_reads_due();
+  }
   /// The other entries are replaced faster than the whole shard, so the kept ones have passes of their own.
   [[nodiscard]] ReadCopies& read(bool is_kept) { return is_kept ? read_kept_ : read_; }
   /// Called when the index was emptied.

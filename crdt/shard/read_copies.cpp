@@ -13,7 +13,10 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
   const bool skips_kept = !covers_kept_ && kept != 0;
   if (!next_) {
     const std::size_t skipped = skips_kept ? kept : 0;
-    if ((covers_kept_ && kept == 0) || (looks && !is_due(index.size() - skipped, skipped))) return 0;
+    const bool begins =
+        std::exchange(is_overdue_, false) || !looks || is_due(index.size() - skipped, skipped);
+    if (!begins || (covers_kept_ && kept == 0)) return 0;
+    generation_began_ -= turnover_;
     turnover_ = added_ = 0;
     since_ = std::exchange(began_, evictor.count_tick());
     next_ = Place{};

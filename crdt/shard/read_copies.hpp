@@ -31,6 +31,11 @@ class ReadCopies {
     added_ += added;
     return is_due(size, skipped);
   }
+  /// Called when a generation begins; see ColdHand. Returns true if a pass is due because large values have
+  /// replaced many bytes, but few entries.
+  [[nodiscard]] bool note_generation(std::size_t size) {
+    return is_overdue_ |= turnover_ - std::exchange(generation_began_, turnover_) <= size / 8;
+  }
   /// Scans about `looks` more index entries, and appends to `out` the keys of copies read since the previous
   /// pass. Returns the number of entries examined, or 0 if no pass is due. If `looks` is nullopt, scans the
   /// whole index even if no pass is due, and reports owned entries as well as copies.
@@ -50,6 +55,9 @@ class ReadCopies {
 
   const bool covers_kept_;
   std::size_t turnover_ = 0, added_ = 0;
+  std::size_t generation_began_ =
+      0;  // As a value of `turnover_`, which wraps around if it lies before the pass.
+  bool is_overdue_ = false;
   std::optional<Place> next_;  // Where the running pass continues.
   // The ticks at which the previous pass (`since_`) and the latest pass (`began_`) began.
   std::uint32_t since_ = 0, began_ = 0;

@@ -2,7 +2,7 @@
 //
 // A value of 1 MiB displaces thousands of small entries, which takes milliseconds. So its write may leave
 // some of those entries to later writes and sweeps. Until then they count as outside the capacity, like
-// evicted entries that a reader still sees.
+// evicted entries that a reader still sees. A small write does the same while it searches for a large victim.
 #pragma once
 
 #include <algorithm>
@@ -13,17 +13,14 @@ namespace geolru::crdt {
 
 class Overdraft {
  public:
-  /// The overdraft is at most this fraction of the capacity.
-  static constexpr std::size_t capacity_share = 64;
-
   [[nodiscard]] std::size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
 
-  /// Adds up to `wanted` bytes, as far as the limit for `capacity` allows. Returns the bytes added.
-  std::size_t draw(std::size_t wanted, std::size_t capacity) {
+  /// Adds up to `wanted` bytes, as long as the overdraft stays within `limit`. Returns the bytes added.
+  std::size_t draw(std::size_t wanted, std::size_t limit) {
     std::size_t before = bytes();
     std::size_t added = 0;
     do {
-      added = std::min(wanted, capacity / capacity_share - before);
+      added = std::min(wanted, limit - std::min(limit, before));
     } while (!bytes_.compare_exchange_weak(before, before + added, std::memory_order_relaxed));
     return added;
   }

@@ -33,6 +33,10 @@ struct StoreCore::Debt {
   std::size_t spared_weight = 0;
   bool checks_compaction = false;
   unsigned failed_searches = 0;
+  /// A call samples its victims until one of them is not cold. It then searches for cold entries, and takes any
+  /// victim only if that fails.
+  enum class Victims : std::uint8_t { sampled_cold, searched_cold, any } victims = Victims::sampled_cold;
+  std::size_t groups = 0;  ///< What the search may still pass in this hold of a lock.
 };
 
 /// Holds a shard's lock. The destructor publishes the shard's totals, unlocks, and frees retired blocks.

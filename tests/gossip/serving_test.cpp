@@ -60,6 +60,27 @@ TEST_CASE("serving: a silent holder delays one confirmation, and is skipped unti
   CHECK(fleet.confirms(writer));
 }
 
+TEST_CASE("serving: a follower's hits keep its keys on the member through a flood of large values",
+          "[follow]") {
+  Wires wires;
+  Wires::Node& member = wires.add({.engine = {.serves_followers = true}});
+  Wires::Node& follower =
+      wires.add({.engine = {.seeds = {member.address()}, .follows = true}}, Wires::Listens::no);
+  wires.run(2s);
+  constexpr int keys = 500;
+  for (int i = 0; i < keys; ++i) {
+    wires.set(member, std::to_string(i), "v");
+    wires.fetch(follower, std::to_string(i));
+    wires.run(5ms);
+  }
+  for (int page = 0; page < 40; ++page) {
+    wires.set(member, "page" + std::to_string(page), std::string(80'000, 'v'));
+    for (int i = 0; i < keys; ++i) REQUIRE(wires.get(follower, std::to_string(i)) == "v");
+    wires.run(500ms);
+  }
+  for (int i = 0; i < keys; ++i) REQUIRE(wires.get(member, std::to_string(i)) == "v");
+}
+
 TEST_CASE("serving: the neighbours name a follower that delays their confirmations", "[follow]") {
   Served fleet;
   const bool is_follower_slow = GENERATE(true, false);

@@ -217,7 +217,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("room: writes repay the overdraft", "crdt/store/store_capacity.cpp",
      "overdraft_.repay(repaid_per_write)", "overdraft_.repay(0 * repaid_per_write)"),
     ("room: the overdraft has a limit", "crdt/store/overdraft.hpp",
-     "capacity / capacity_share - before", "capacity - before"),
+     "limit - std::min(limit, before)", "64 * limit - before"),
     ("order: as many go as leave room for a few", "crdt/store/store_capacity.cpp",
      "shard.excess(sizes_.slack)", "shard.excess({})"),
 ]

@@ -257,10 +257,12 @@ void FollowerLinks::on_tick(Now now) {
   store_.follower_rows().sweep();
   replication_.replica.advance_own(now);
   list_members(now);
-  // Asks the followers to report their hits each time an eighth of the store's entries has been replaced.
+  // Asks the followers to report their hits each time an eighth of the store's entries, or a tenth of its bytes,
+  // has been replaced.
   const crdt::StoreStats held = store_.stats();
   turnover_ = std::min<std::uint64_t>(turnover_, held.live + held.evictions);
-  const bool wants_reads = held.live + held.evictions - turnover_ > held.live / 8;
+  const bool wants_reads = std::exchange(generation_, held.generation) != held.generation ||
+                           held.live + held.evictions - turnover_ > held.live / 8;
   if (wants_reads) turnover_ = held.live + held.evictions;
   const bool may_serve = serves(now);
   for (auto& [link, follower] : followers_) {

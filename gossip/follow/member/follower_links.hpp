@@ -110,7 +110,7 @@ class FollowerLinks : Component {
   std::uint64_t members_revision_ = 1;
   // The sum of the store's live entries and evictions at the last request for the followers' hits. The growth
   // of that sum measures how many entries have been added since.
-  std::uint64_t turnover_ = 0;
+  std::uint64_t turnover_ = 0, generation_ = 0;
   Origin origin_ = store_.self();
   bool is_barrier_due_ = false;
   bool lacks_descriptors_ = false;

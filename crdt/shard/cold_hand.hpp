@@ -1,0 +1,59 @@
+// crdt/shard/cold_hand.hpp – tells the recently used entries of an LRU shard from the cold ones, and finds the
+// latter. Guarded by the shard's lock.
+#pragma once
+
+#include "crdt/eviction/ticks.hpp"
+#include "crdt/shard/kept_values.hpp"
+
+namespace geolru::crdt {
+
+/// Samples count the entries of one shard. So they may meet only small keys in use, while a few large values, perhaps
+/// in other shards, fill the store. Therefore all shards also share a clock that counts bytes: a *generation* ends
+/// when the store has taken in a tenth of its capacity. An entry is *cold* if it was not used in this generation or
+/// the three before it. Entries turn cold only when a generation ends, so one pass in each generation finds them all.
+class ColdHand {
+ public:
+  static constexpr std::size_t generations_per_turnover = 10, generations_recent = 4;
+
+  ColdHand(const Index& index, const KeptValues& kept) : index_{index}, kept_{kept} {}
+
+  void begin_generation(std::uint32_t tick) {
+    *std::shift_left(starts_.begin(), starts_.end(), 1) = tick;
+    restart();
+  }
+  /// Called when the index has a new table.
+  void restart() {
+    if (std::exchange(groups_, index_.groups()) != index_.groups()) hand_ = Hand{groups_};
+    groups_left_ = groups_;
+  }
+  /// Returns the least age of a cold entry.
+  [[nodiscard]] std::uint32_t cold_age(std::uint32_t tick) const {
+    return ticks::age_of(starts_.front(), tick) + 1;
+  }
+  [[nodiscard]] bool has_passed() const { return groups_left_ == 0; }
+
+  /// Advances to the next cold entry that is neither protected nor `spare`. Deducts the groups that it passes from
+  /// `groups`, and returns no cell if those run out or the pass ends.
+  [[gnu::noinline]] Index::Cell find(const Block* spare, std::uint32_t tick, std::size_t& groups) {
+    Index::Cell found;
+    for (; groups != 0 && groups_left_ != 0; --groups, --groups_left_, hand_.advance()) {
+      index_.prefetch_group(hand_.far());
+      index_.prefetch_blocks_of(hand_.near());
+      index_.visit_group(hand_.group(), [&](const Index::Cell& cell) {
+        const bool is_cold = ticks::age_of(cell.block()->use().tick, tick) >= cold_age(tick);
+        if (is_cold && cell.block() != spare && !kept_.protects(*cell.block())) found = cell;
+      });
+      if (found) break;
+    }
+    return found;
+  }
+
+ private:
+  const Index& index_;
+  const KeptValues& kept_;
+  std::array<std::uint32_t, generations_recent> starts_{};  // Ticks, the oldest first.
+  std::size_t groups_ = index_.groups(), groups_left_ = 0;
+  Hand hand_{groups_};
+};
+
+}  // namespace geolru::crdt
