@@ -79,7 +79,7 @@ geolru_status geolru_fetch_async_with(geolru_cache* cache, const char* key, size
     const auto report = [done, context](std::optional<geolru::Value> value) {
       c_api::report_outcome(done, context, std::move(value), nullptr);
     };
-    c_api::cache_of(cache).fetch_async(c_api::bytes_of(key, key_size, "key"), report,
+    c_api::cache_of(cache).fetch_async(c_api::key_of(key, key_size), report,
                                        c_api::fetch_options_of(options));
   });
 }
@@ -93,7 +93,7 @@ geolru_status geolru_fetch_checked_async(geolru_cache* cache, const char* key, s
       if (checked.is_unreachable) return done(context, c_api::fail_unreachable(), nullptr);
       c_api::report_outcome(done, context, std::move(checked.value), nullptr);
     };
-    c_api::cache_of(cache).fetch_checked_async(c_api::bytes_of(key, key_size, "key"),
+    c_api::cache_of(cache).fetch_checked_async(c_api::key_of(key, key_size),
                                                std::chrono::milliseconds{timeout_ms}, report,
                                                c_api::fetch_options_of(options));
   });
@@ -122,7 +122,7 @@ geolru_status geolru_set_async(geolru_cache* cache, const char* key, size_t key_
                                size_t value_size, const geolru_entry_options* options, geolru_write_done done,
                                void* context) {
   return c_api::guarded([&] {
-    c_api::cache_of(cache).set_async(c_api::bytes_of(key, key_size, "key"),
+    c_api::cache_of(cache).set_async(c_api::key_of(key, key_size),
                                      c_api::bytes_of(value, value_size, "value"),
                                      c_api::report_write(done, context), c_api::options_of(options));
   });
@@ -131,8 +131,7 @@ geolru_status geolru_set_async(geolru_cache* cache, const char* key, size_t key_
 geolru_status geolru_erase_async(geolru_cache* cache, const char* key, size_t key_size,
                                  geolru_write_done done, void* context) {
   return c_api::guarded([&] {
-    c_api::cache_of(cache).erase_async(c_api::bytes_of(key, key_size, "key"),
-                                       c_api::report_write(done, context));
+    c_api::cache_of(cache).erase_async(c_api::key_of(key, key_size), c_api::report_write(done, context));
   });
 }
 
@@ -169,7 +168,7 @@ geolru_status geolru_get_or_load_async(geolru_cache* cache, const char* key, siz
                                             const std::exception_ptr& error) {
       c_api::report_outcome(call, context.get(), std::move(value), error);
     };
-    c_api::cache_of(cache).get_or_load_async(c_api::bytes_of(key, key_size, "key"), std::move(start),
-                                             std::move(done), c_api::options_of(options));
+    c_api::cache_of(cache).get_or_load_async(c_api::key_of(key, key_size), std::move(start), std::move(done),
+                                             c_api::options_of(options));
   });
 }

@@ -75,7 +75,7 @@ geolru_status geolru_touch(geolru_cache* cache, const char* key, size_t key_size
   if (out_ms != nullptr) *out_ms = 0;
   return c_api::guarded([&] {
     const auto left = c_api::cache_of(cache).touch(
-        c_api::bytes_of(key, key_size, "key"), std::chrono::milliseconds{ttl_ms},
+        c_api::key_of(key, key_size), std::chrono::milliseconds{ttl_ms},
         options != nullptr ? geolru::TouchOptions{options->slack, options->renews} : geolru::TouchOptions{});
     if (left && out_ms != nullptr) *out_ms = left->count();
     return left ? GEOLRU_OK : GEOLRU_MISS;
@@ -99,7 +99,7 @@ geolru_status geolru_confirm_async(geolru_cache* cache, geolru_token token, geol
 geolru_status geolru_add(geolru_cache* cache, const char* key, size_t key_size, const char* value,
                          size_t value_size, const geolru_atomic_options* options, geolru_token* out) {
   return c_api::guarded_call(out, [&] {
-    return c_api::cache_of(cache).add(c_api::bytes_of(key, key_size, "key"),
+    return c_api::cache_of(cache).add(c_api::key_of(key, key_size),
                                       c_api::bytes_of(value, value_size, "value"),
                                       c_api::atomic_options_of(options));
   });
@@ -111,7 +111,7 @@ geolru_status geolru_take(geolru_cache* cache, const char* key, size_t key_size,
   return c_api::guarded([&] {
     auto handle = std::make_unique<geolru_value>();  // Allocated first, so that a taken value cannot be lost.
     geolru::Decided decided =
-        c_api::cache_of(cache).take(c_api::bytes_of(key, key_size, "key"), c_api::atomic_options_of(options));
+        c_api::cache_of(cache).take(c_api::key_of(key, key_size), c_api::atomic_options_of(options));
     if (decided && decided.value && out != nullptr) {
       handle->value = *std::move(decided.value);
       *out = handle.release();
@@ -124,8 +124,8 @@ geolru_status geolru_increment(geolru_cache* cache, const char* key, size_t key_
                                const geolru_atomic_options* options, int64_t* out) {
   if (out != nullptr) *out = 0;
   return c_api::guarded([&] {
-    const geolru::Decided decided = c_api::cache_of(cache).increment(
-        c_api::bytes_of(key, key_size, "key"), amount, c_api::atomic_options_of(options));
+    const geolru::Decided decided = c_api::cache_of(cache).increment(c_api::key_of(key, key_size), amount,
+                                                                     c_api::atomic_options_of(options));
     if (out != nullptr) *out = c_api::number_of(decided);
     return c_api::status_of_call(decided);
   });
@@ -134,8 +134,7 @@ geolru_status geolru_increment(geolru_cache* cache, const char* key, size_t key_
 geolru_status geolru_expire(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
                             const geolru_atomic_options* options, geolru_token* out) {
   return c_api::guarded_call(out, [&] {
-    return c_api::cache_of(cache).expire(c_api::bytes_of(key, key_size, "key"),
-                                         std::chrono::milliseconds{ttl_ms},
+    return c_api::cache_of(cache).expire(c_api::key_of(key, key_size), std::chrono::milliseconds{ttl_ms},
                                          c_api::atomic_options_of(options));
   });
 }
@@ -143,8 +142,7 @@ geolru_status geolru_expire(geolru_cache* cache, const char* key, size_t key_siz
 geolru_status geolru_modify(geolru_cache* cache, const char* key, size_t key_size, geolru_updater updater,
                             void* context, const geolru_atomic_options* options, geolru_token* out) {
   return c_api::guarded_call(out, [&] {
-    return c_api::cache_of(cache).modify(c_api::bytes_of(key, key_size, "key"),
-                                         c_api::change_by(updater, context),
+    return c_api::cache_of(cache).modify(c_api::key_of(key, key_size), c_api::change_by(updater, context),
                                          c_api::atomic_options_of(options));
   });
 }
@@ -165,7 +163,7 @@ geolru_status geolru_add_async(geolru_cache* cache, const char* key, size_t key_
                                size_t value_size, const geolru_atomic_options* options, geolru_done done,
                                void* context) {
   return c_api::guarded([&] {
-    c_api::cache_of(cache).add_async(c_api::bytes_of(key, key_size, "key"),
+    c_api::cache_of(cache).add_async(c_api::key_of(key, key_size),
                                      c_api::bytes_of(value, value_size, "value"),
                                      c_api::report_call(done, context), c_api::atomic_options_of(options));
   });
@@ -174,17 +172,16 @@ geolru_status geolru_add_async(geolru_cache* cache, const char* key, size_t key_
 geolru_status geolru_take_async(geolru_cache* cache, const char* key, size_t key_size,
                                 const geolru_atomic_options* options, geolru_done done, void* context) {
   return c_api::guarded([&] {
-    c_api::cache_of(cache).take_async(c_api::bytes_of(key, key_size, "key"),
-                                      c_api::report_call(done, context), c_api::atomic_options_of(options));
+    c_api::cache_of(cache).take_async(c_api::key_of(key, key_size), c_api::report_call(done, context),
+                                      c_api::atomic_options_of(options));
   });
 }
 
 geolru_status geolru_expire_async(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
                                   const geolru_atomic_options* options, geolru_done done, void* context) {
   return c_api::guarded([&] {
-    c_api::cache_of(cache).expire_async(c_api::bytes_of(key, key_size, "key"),
-                                        std::chrono::milliseconds{ttl_ms}, c_api::report_call(done, context),
-                                        c_api::atomic_options_of(options));
+    c_api::cache_of(cache).expire_async(c_api::key_of(key, key_size), std::chrono::milliseconds{ttl_ms},
+                                        c_api::report_call(done, context), c_api::atomic_options_of(options));
   });
 }
 
@@ -192,9 +189,8 @@ geolru_status geolru_modify_async(geolru_cache* cache, const char* key, size_t k
                                   geolru_updater updater, const geolru_atomic_options* options,
                                   geolru_done done, void* context) {
   return c_api::guarded([&] {
-    c_api::cache_of(cache).modify_async(c_api::bytes_of(key, key_size, "key"),
-                                        c_api::change_by(updater, context), c_api::report_call(done, context),
-                                        c_api::atomic_options_of(options));
+    c_api::cache_of(cache).modify_async(c_api::key_of(key, key_size), c_api::change_by(updater, context),
+                                        c_api::report_call(done, context), c_api::atomic_options_of(options));
   });
 }
 
@@ -206,7 +202,7 @@ geolru_status geolru_increment_async(geolru_cache* cache, const char* key, size_
     const auto report = [done, context](const geolru::Decided& decided) {
       done(context, c_api::status_of_call(decided), c_api::number_of(decided));
     };
-    c_api::cache_of(cache).increment_async(c_api::bytes_of(key, key_size, "key"), amount, report,
+    c_api::cache_of(cache).increment_async(c_api::key_of(key, key_size), amount, report,
                                            c_api::atomic_options_of(options));
   });
 }

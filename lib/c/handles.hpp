@@ -66,6 +66,8 @@ inline std::string_view bytes_of(const char* data, std::size_t size, const char*
   return {size == 0 ? "" : &required(data, argument), size};
 }
 
+inline std::string_view key_of(const char* key, std::size_t size) { return bytes_of(key, size, "key"); }
+
 inline Loaded loaded_of(const char* value, std::size_t size, const geolru_entry_options* options) {
   return {.value = std::string{bytes_of(value, size, "value")},
           .options = options_of(options),

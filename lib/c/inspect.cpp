@@ -196,7 +196,7 @@ void geolru_usage_free(geolru_usage* usage) {
 geolru_status geolru_why_get(const geolru_cache* cache, const char* key, size_t key_size, geolru_why** out) {
   return c_api::WhyReport::make(out, [&](c_api::WhyReport& report) {
     static_cast<geolru_why&>(report) =
-        c_api::describe(c_api::cache_of(cache).why(c_api::bytes_of(key, key_size, "key")), report);
+        c_api::describe(c_api::cache_of(cache).why(c_api::key_of(key, key_size)), report);
   });
 }
 

@@ -65,7 +65,6 @@ geolru_status geolru_watch(geolru_cache* cache, const char* prefix, size_t prefi
 void geolru_subscription_free(geolru_subscription* subscription) { delete subscription; }
 
 geolru_status geolru_hash(const geolru_cache* cache, const char* key, size_t key_size, uint64_t* out) {
-  return c_api::guarded(out, [&](uint64_t& hash) {
-    hash = c_api::cache_of(cache).hash(c_api::bytes_of(key, key_size, "key"));
-  });
+  return c_api::guarded(
+      out, [&](uint64_t& hash) { hash = c_api::cache_of(cache).hash(c_api::key_of(key, key_size)); });
 }

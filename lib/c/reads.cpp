@@ -12,7 +12,7 @@ namespace {
 template <typename Read>
 geolru_status read_one(geolru_cache* cache, const char* key, size_t key_size, geolru_value** out, Read read) {
   return guarded(out, [&](geolru_value*& value) {
-    std::optional<Value> found = read(cache_of(cache), bytes_of(key, key_size, "key"));
+    std::optional<Value> found = read(cache_of(cache), key_of(key, key_size));
     if (!found) return GEOLRU_MISS;
     value = new geolru_value{std::move(*found)};
     return GEOLRU_OK;
@@ -161,19 +161,19 @@ geolru_status geolru_read(geolru_cache* cache, const char* key, size_t key_size,
   return c_api::guarded([&] {
     c_api::required(reader, "reader");
     const auto read = [&](std::string_view value) { reader(context, value.data(), value.size()); };
-    return c_api::cache_of(cache).read(c_api::bytes_of(key, key_size, "key"), read) ? GEOLRU_OK : GEOLRU_MISS;
+    return c_api::cache_of(cache).read(c_api::key_of(key, key_size), read) ? GEOLRU_OK : GEOLRU_MISS;
   });
 }
 
 geolru_status geolru_contains(const geolru_cache* cache, const char* key, size_t key_size) {
   return c_api::guarded([&] {
-    return c_api::cache_of(cache).contains(c_api::bytes_of(key, key_size, "key")) ? GEOLRU_OK : GEOLRU_MISS;
+    return c_api::cache_of(cache).contains(c_api::key_of(key, key_size)) ? GEOLRU_OK : GEOLRU_MISS;
   });
 }
 
 geolru_status geolru_ttl(const geolru_cache* cache, const char* key, size_t key_size, int64_t* out_ms) {
   return c_api::guarded(out_ms, [&](int64_t& ms) {
-    const auto left = c_api::cache_of(cache).ttl(c_api::bytes_of(key, key_size, "key"));
+    const auto left = c_api::cache_of(cache).ttl(c_api::key_of(key, key_size));
     if (!left) return GEOLRU_MISS;
     ms = left->count();
     return GEOLRU_OK;

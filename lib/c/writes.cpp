@@ -52,7 +52,7 @@ geolru_status geolru_set(geolru_cache* cache, const char* key, size_t key_size, 
 geolru_status geolru_set_with(geolru_cache* cache, const char* key, size_t key_size, const char* value,
                               size_t value_size, const geolru_entry_options* options, geolru_token* out) {
   return c_api::guarded_write(out, [&] {
-    return c_api::cache_of(cache).set(c_api::bytes_of(key, key_size, "key"),
+    return c_api::cache_of(cache).set(c_api::key_of(key, key_size),
                                       c_api::bytes_of(value, value_size, "value"),
                                       c_api::options_of(options));
   });
@@ -75,8 +75,8 @@ geolru_status geolru_update(geolru_cache* cache, const char* key, size_t key_siz
   c_api::store_token({}, out);
   return c_api::guarded([&] {
     const geolru::ValueChange change = c_api::change_by(updater, context);
-    const auto token = c_api::cache_of(cache).update(c_api::bytes_of(key, key_size, "key"), change,
-                                                     c_api::options_of(options));
+    const auto token =
+        c_api::cache_of(cache).update(c_api::key_of(key, key_size), change, c_api::options_of(options));
     if (!token) return GEOLRU_MISS;
     c_api::store_token(*token, out);
     return GEOLRU_OK;
@@ -84,8 +84,8 @@ geolru_status geolru_update(geolru_cache* cache, const char* key, size_t key_siz
 }
 
 geolru_status geolru_erase(geolru_cache* cache, const char* key, size_t key_size, geolru_token* out) {
-  return c_api::guarded_write(
-      out, [&] { return c_api::cache_of(cache).erase(c_api::bytes_of(key, key_size, "key")); });
+  return c_api::guarded_write(out,
+                              [&] { return c_api::cache_of(cache).erase(c_api::key_of(key, key_size)); });
 }
 
 geolru_status geolru_erase_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
