@@ -67,6 +67,8 @@ geolru_status fulfil(geolru_promise* promise, Produce produce_value) {
 }  // namespace
 }  // namespace geolru::c_api
 
+using namespace geolru::c_api;
+
 geolru_status geolru_fetch_async(geolru_cache* cache, const char* key, size_t key_size, geolru_done done,
                                  void* context) {
   return geolru_fetch_async_with(cache, key, key_size, {}, done, context);
@@ -74,28 +76,26 @@ geolru_status geolru_fetch_async(geolru_cache* cache, const char* key, size_t ke
 
 geolru_status geolru_fetch_async_with(geolru_cache* cache, const char* key, size_t key_size,
                                       geolru_fetch_options options, geolru_done done, void* context) {
-  return c_api::guarded([&] {
-    c_api::required(done, "done");
+  return guarded([&] {
+    required(done, "done");
     const auto report = [done, context](std::optional<geolru::Value> value) {
-      c_api::report_outcome(done, context, std::move(value), nullptr);
+      report_outcome(done, context, std::move(value), nullptr);
     };
-    c_api::cache_of(cache).fetch_async(c_api::key_of(key, key_size), report,
-                                       c_api::fetch_options_of(options));
+    cache_of(cache).fetch_async(key_of(key, key_size), report, fetch_options_of(options));
   });
 }
 
 geolru_status geolru_fetch_checked_async(geolru_cache* cache, const char* key, size_t key_size,
                                          int64_t timeout_ms, geolru_fetch_options options, geolru_done done,
                                          void* context) {
-  return c_api::guarded([&] {
-    c_api::required(done, "done");
+  return guarded([&] {
+    required(done, "done");
     const auto report = [done, context](geolru::Checked checked) {
-      if (checked.is_unreachable) return done(context, c_api::fail_unreachable(), nullptr);
-      c_api::report_outcome(done, context, std::move(checked.value), nullptr);
+      if (checked.is_unreachable) return done(context, fail_unreachable(), nullptr);
+      report_outcome(done, context, std::move(checked.value), nullptr);
     };
-    c_api::cache_of(cache).fetch_checked_async(c_api::key_of(key, key_size),
-                                               std::chrono::milliseconds{timeout_ms}, report,
-                                               c_api::fetch_options_of(options));
+    cache_of(cache).fetch_checked_async(key_of(key, key_size), std::chrono::milliseconds{timeout_ms}, report,
+                                        fetch_options_of(options));
   });
 }
 
@@ -107,68 +107,65 @@ geolru_status geolru_fetch_many_async(geolru_cache* cache, const geolru_bytes* k
 geolru_status geolru_fetch_many_async_with(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                            geolru_fetch_options options, geolru_many_done done,
                                            void* context) {
-  return c_api::guarded([&] {
-    c_api::required(done, "done");
-    const std::vector<std::string_view> wanted = c_api::keys_of(keys, count);
-    auto report = [done, context, outcomes = c_api::ManyOutcomes{count}](
-                      std::vector<std::optional<geolru::Value>> values) mutable {
+  return guarded([&] {
+    required(done, "done");
+    const std::vector<std::string_view> wanted = keys_of(keys, count);
+    auto report = [done, context,
+                   outcomes = ManyOutcomes{count}](std::vector<std::optional<geolru::Value>> values) mutable {
       outcomes.report(done, context, std::move(values));
     };
-    c_api::cache_of(cache).fetch_many_async(wanted, std::move(report), c_api::fetch_options_of(options));
+    cache_of(cache).fetch_many_async(wanted, std::move(report), fetch_options_of(options));
   });
 }
 
 geolru_status geolru_set_async(geolru_cache* cache, const char* key, size_t key_size, const char* value,
                                size_t value_size, const geolru_entry_options* options, geolru_write_done done,
                                void* context) {
-  return c_api::guarded([&] {
-    c_api::cache_of(cache).set_async(c_api::key_of(key, key_size),
-                                     c_api::bytes_of(value, value_size, "value"),
-                                     c_api::report_write(done, context), c_api::options_of(options));
+  return guarded([&] {
+    cache_of(cache).set_async(key_of(key, key_size), bytes_of(value, value_size, "value"),
+                              report_write(done, context), options_of(options));
   });
 }
 
 geolru_status geolru_erase_async(geolru_cache* cache, const char* key, size_t key_size,
                                  geolru_write_done done, void* context) {
-  return c_api::guarded([&] {
-    c_api::cache_of(cache).erase_async(c_api::key_of(key, key_size), c_api::report_write(done, context));
-  });
+  return guarded([&] { cache_of(cache).erase_async(key_of(key, key_size), report_write(done, context)); });
 }
 
 geolru_status geolru_promise_set(geolru_promise* promise, const char* value, size_t value_size,
                                  const geolru_entry_options* options) {
-  return c_api::fulfil(promise, [&] { return c_api::loaded_of(value, value_size, options); });
+  return fulfil(promise, [&] { return loaded_of(value, value_size, options); });
 }
 
 geolru_status geolru_promise_miss(geolru_promise* promise) {
-  return c_api::fulfil(promise, [] { return std::nullopt; });
+  return fulfil(promise, [] { return std::nullopt; });
 }
 
 geolru_status geolru_promise_fail(geolru_promise* promise, const char* message) {
-  return c_api::guarded([&] {
-    const std::unique_ptr<geolru_promise> owned{&c_api::required(promise, "promise")};
-    const c_api::CallbackError error{message != nullptr ? message : "geolru: a loader failed"};
+  return guarded([&] {
+    const std::unique_ptr<geolru_promise> owned{&required(promise, "promise")};
+    const CallbackError error{message != nullptr ? message : "geolru: a loader failed"};
     owned->promise.set_exception(std::make_exception_ptr(error));
   });
 }
 
 geolru_status geolru_get_or_load_async(geolru_cache* cache, const char* key, size_t key_size,
                                        geolru_async_load load, const geolru_entry_options* options) {
-  return c_api::guarded([&] {
+  return guarded([&] {
     // Both callbacks share the context. If this constructor throws, it releases the context too.
     const std::shared_ptr<void> context{load.context, [release = load.release](void* given) {
                                           if (release != nullptr) release(given);
                                         }};
-    c_api::required(load.start, "load.start");
-    c_api::required(load.done, "load.done");
+    required(load.start, "load.start");
+    required(load.done, "load.done");
     auto start = [context, call = load.start](std::string_view missed, geolru::LoadPromise promise) {
       call(context.get(), missed.data(), missed.size(), new geolru_promise{std::move(promise)});
     };
     auto done = [context, call = load.done](std::optional<geolru::Value> value,
                                             const std::exception_ptr& error) {
-      c_api::report_outcome(call, context.get(), std::move(value), error);
+      report_outcome(call, context.get(), std::move(value), error);
     };
-    c_api::cache_of(cache).get_or_load_async(c_api::key_of(key, key_size), std::move(start), std::move(done),
-                                             c_api::options_of(options));
+    cache_of(cache).get_or_load_async(key_of(key, key_size), std::move(start), std::move(done),
+                                      options_of(options));
   });
 }

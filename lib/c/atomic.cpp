@@ -70,12 +70,14 @@ DecidedCallback report_call(geolru_done done, void* context) {
 }  // namespace
 }  // namespace geolru::c_api
 
+using namespace geolru::c_api;
+
 geolru_status geolru_touch(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
                            const geolru_touch_options* options, int64_t* out_ms) {
   if (out_ms != nullptr) *out_ms = 0;
-  return c_api::guarded([&] {
-    const auto left = c_api::cache_of(cache).touch(
-        c_api::key_of(key, key_size), std::chrono::milliseconds{ttl_ms},
+  return guarded([&] {
+    const auto left = cache_of(cache).touch(
+        key_of(key, key_size), std::chrono::milliseconds{ttl_ms},
         options != nullptr ? geolru::TouchOptions{options->slack, options->renews} : geolru::TouchOptions{});
     if (left && out_ms != nullptr) *out_ms = left->count();
     return left ? GEOLRU_OK : GEOLRU_MISS;
@@ -83,140 +85,132 @@ geolru_status geolru_touch(geolru_cache* cache, const char* key, size_t key_size
 }
 
 geolru_status geolru_confirm(geolru_cache* cache, geolru_token token) {
-  return c_api::guarded(
-      [&] { return c_api::status_of_confirmation(c_api::cache_of(cache).confirm(c_api::token_of(token))); });
+  return guarded([&] { return status_of_confirmation(cache_of(cache).confirm(token_of(token))); });
 }
 
 geolru_status geolru_confirm_async(geolru_cache* cache, geolru_token token, geolru_done done, void* context) {
-  return c_api::guarded([&] {
-    c_api::required(done, "done");
-    c_api::cache_of(cache).confirm_async(c_api::token_of(token), [done, context](bool is_everywhere) {
-      done(context, c_api::status_of_confirmation(is_everywhere), nullptr);
+  return guarded([&] {
+    required(done, "done");
+    cache_of(cache).confirm_async(token_of(token), [done, context](bool is_everywhere) {
+      done(context, status_of_confirmation(is_everywhere), nullptr);
     });
   });
 }
 
 geolru_status geolru_add(geolru_cache* cache, const char* key, size_t key_size, const char* value,
                          size_t value_size, const geolru_atomic_options* options, geolru_token* out) {
-  return c_api::guarded_call(out, [&] {
-    return c_api::cache_of(cache).add(c_api::key_of(key, key_size),
-                                      c_api::bytes_of(value, value_size, "value"),
-                                      c_api::atomic_options_of(options));
+  return guarded_call(out, [&] {
+    return cache_of(cache).add(key_of(key, key_size), bytes_of(value, value_size, "value"),
+                               atomic_options_of(options));
   });
 }
 
 geolru_status geolru_take(geolru_cache* cache, const char* key, size_t key_size,
                           const geolru_atomic_options* options, geolru_value** out) {
   if (out != nullptr) *out = nullptr;
-  return c_api::guarded([&] {
+  return guarded([&] {
     auto handle = std::make_unique<geolru_value>();  // Allocated first, so that a taken value cannot be lost.
-    geolru::Decided decided =
-        c_api::cache_of(cache).take(c_api::key_of(key, key_size), c_api::atomic_options_of(options));
+    geolru::Decided decided = cache_of(cache).take(key_of(key, key_size), atomic_options_of(options));
     if (decided && decided.value && out != nullptr) {
       handle->value = *std::move(decided.value);
       *out = handle.release();
     }
-    return c_api::status_of_call(decided);
+    return status_of_call(decided);
   });
 }
 
 geolru_status geolru_increment(geolru_cache* cache, const char* key, size_t key_size, int64_t amount,
                                const geolru_atomic_options* options, int64_t* out) {
   if (out != nullptr) *out = 0;
-  return c_api::guarded([&] {
-    const geolru::Decided decided = c_api::cache_of(cache).increment(c_api::key_of(key, key_size), amount,
-                                                                     c_api::atomic_options_of(options));
-    if (out != nullptr) *out = c_api::number_of(decided);
-    return c_api::status_of_call(decided);
+  return guarded([&] {
+    const geolru::Decided decided =
+        cache_of(cache).increment(key_of(key, key_size), amount, atomic_options_of(options));
+    if (out != nullptr) *out = number_of(decided);
+    return status_of_call(decided);
   });
 }
 
 geolru_status geolru_expire(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
                             const geolru_atomic_options* options, geolru_token* out) {
-  return c_api::guarded_call(out, [&] {
-    return c_api::cache_of(cache).expire(c_api::key_of(key, key_size), std::chrono::milliseconds{ttl_ms},
-                                         c_api::atomic_options_of(options));
+  return guarded_call(out, [&] {
+    return cache_of(cache).expire(key_of(key, key_size), std::chrono::milliseconds{ttl_ms},
+                                  atomic_options_of(options));
   });
 }
 
 geolru_status geolru_modify(geolru_cache* cache, const char* key, size_t key_size, geolru_updater updater,
                             void* context, const geolru_atomic_options* options, geolru_token* out) {
-  return c_api::guarded_call(out, [&] {
-    return c_api::cache_of(cache).modify(c_api::key_of(key, key_size), c_api::change_by(updater, context),
-                                         c_api::atomic_options_of(options));
+  return guarded_call(out, [&] {
+    return cache_of(cache).modify(key_of(key, key_size), change_by(updater, context),
+                                  atomic_options_of(options));
   });
 }
 
 geolru_status geolru_count(geolru_cache* cache, const char* name, size_t name_size, int64_t amount,
                            int64_t window_ms, const geolru_atomic_options* options, int64_t* out) {
   if (out != nullptr) *out = 0;
-  return c_api::guarded([&] {
-    const auto sum =
-        c_api::cache_of(cache).count(c_api::bytes_of(name, name_size, "name"), amount,
-                                     std::chrono::milliseconds{window_ms}, c_api::atomic_options_of(options));
+  return guarded([&] {
+    const auto sum = cache_of(cache).count(bytes_of(name, name_size, "name"), amount,
+                                           std::chrono::milliseconds{window_ms}, atomic_options_of(options));
     if (out != nullptr) *out = sum.value_or(0);
-    return c_api::status_of_count(sum);
+    return status_of_count(sum);
   });
 }
 
 geolru_status geolru_add_async(geolru_cache* cache, const char* key, size_t key_size, const char* value,
                                size_t value_size, const geolru_atomic_options* options, geolru_done done,
                                void* context) {
-  return c_api::guarded([&] {
-    c_api::cache_of(cache).add_async(c_api::key_of(key, key_size),
-                                     c_api::bytes_of(value, value_size, "value"),
-                                     c_api::report_call(done, context), c_api::atomic_options_of(options));
+  return guarded([&] {
+    cache_of(cache).add_async(key_of(key, key_size), bytes_of(value, value_size, "value"),
+                              report_call(done, context), atomic_options_of(options));
   });
 }
 
 geolru_status geolru_take_async(geolru_cache* cache, const char* key, size_t key_size,
                                 const geolru_atomic_options* options, geolru_done done, void* context) {
-  return c_api::guarded([&] {
-    c_api::cache_of(cache).take_async(c_api::key_of(key, key_size), c_api::report_call(done, context),
-                                      c_api::atomic_options_of(options));
+  return guarded([&] {
+    cache_of(cache).take_async(key_of(key, key_size), report_call(done, context), atomic_options_of(options));
   });
 }
 
 geolru_status geolru_expire_async(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
                                   const geolru_atomic_options* options, geolru_done done, void* context) {
-  return c_api::guarded([&] {
-    c_api::cache_of(cache).expire_async(c_api::key_of(key, key_size), std::chrono::milliseconds{ttl_ms},
-                                        c_api::report_call(done, context), c_api::atomic_options_of(options));
+  return guarded([&] {
+    cache_of(cache).expire_async(key_of(key, key_size), std::chrono::milliseconds{ttl_ms},
+                                 report_call(done, context), atomic_options_of(options));
   });
 }
 
 geolru_status geolru_modify_async(geolru_cache* cache, const char* key, size_t key_size,
                                   geolru_updater updater, const geolru_atomic_options* options,
                                   geolru_done done, void* context) {
-  return c_api::guarded([&] {
-    c_api::cache_of(cache).modify_async(c_api::key_of(key, key_size), c_api::change_by(updater, context),
-                                        c_api::report_call(done, context), c_api::atomic_options_of(options));
+  return guarded([&] {
+    cache_of(cache).modify_async(key_of(key, key_size), change_by(updater, context),
+                                 report_call(done, context), atomic_options_of(options));
   });
 }
 
 geolru_status geolru_increment_async(geolru_cache* cache, const char* key, size_t key_size, int64_t amount,
                                      const geolru_atomic_options* options, geolru_number_done done,
                                      void* context) {
-  return c_api::guarded([&] {
-    c_api::required(done, "done");
+  return guarded([&] {
+    required(done, "done");
     const auto report = [done, context](const geolru::Decided& decided) {
-      done(context, c_api::status_of_call(decided), c_api::number_of(decided));
+      done(context, status_of_call(decided), number_of(decided));
     };
-    c_api::cache_of(cache).increment_async(c_api::key_of(key, key_size), amount, report,
-                                           c_api::atomic_options_of(options));
+    cache_of(cache).increment_async(key_of(key, key_size), amount, report, atomic_options_of(options));
   });
 }
 
 geolru_status geolru_count_async(geolru_cache* cache, const char* name, size_t name_size, int64_t amount,
                                  int64_t window_ms, const geolru_atomic_options* options,
                                  geolru_number_done done, void* context) {
-  return c_api::guarded([&] {
-    c_api::required(done, "done");
+  return guarded([&] {
+    required(done, "done");
     const auto report = [done, context](std::optional<std::int64_t> sum) {
-      done(context, c_api::status_of_count(sum), sum.value_or(0));
+      done(context, status_of_count(sum), sum.value_or(0));
     };
-    c_api::cache_of(cache).count_async(c_api::bytes_of(name, name_size, "name"), amount,
-                                       std::chrono::milliseconds{window_ms}, report,
-                                       c_api::atomic_options_of(options));
+    cache_of(cache).count_async(bytes_of(name, name_size, "name"), amount,
+                                std::chrono::milliseconds{window_ms}, report, atomic_options_of(options));
   });
 }

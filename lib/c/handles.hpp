@@ -1,5 +1,6 @@
 // lib/c/handles.hpp – the opaque types of <geolru.h>, and the conversion of its arguments and results.
 // A conversion throws std::invalid_argument for a pointer that must not be null.
+// The C functions are defined in the global namespace, where the header declares them.
 #pragma once
 
 #include <geolru.h>
@@ -128,6 +129,3 @@ inline ValueChange change_by(geolru_updater updater, void* context) {
 }
 
 }  // namespace geolru::c_api
-
-/// The C functions are defined in the global namespace, where the header declares them.
-namespace c_api = geolru::c_api;

@@ -109,9 +109,11 @@ geolru_why describe(const Why& why, WhyReport& report) {
 }  // namespace
 }  // namespace geolru::c_api
 
+using namespace geolru::c_api;
+
 geolru_status geolru_stats_get(const geolru_cache* cache, geolru_stats** out) {
-  return c_api::StatsReport::make(out, [&](c_api::StatsReport& report) {
-    const geolru::Stats stats = c_api::cache_of(cache).stats();
+  return StatsReport::make(out, [&](StatsReport& report) {
+    const geolru::Stats stats = cache_of(cache).stats();
     report.origin = report.keep(stats.origin);
     for (const geolru::GaugeInfo& gauge : geolru::gauge_table())
       report.append({gauge.name, gauge.read(stats), false}, report.items, report.count);
@@ -121,9 +123,9 @@ geolru_status geolru_stats_get(const geolru_cache* cache, geolru_stats** out) {
 }
 
 geolru_status geolru_stats_find(const geolru_stats* stats, const char* name, int64_t* out) {
-  return c_api::guarded(out, [&](int64_t& value) {
-    const std::string_view wanted = c_api::text_of(name, "name");
-    const geolru_stats& all = c_api::required(stats, "stats");
+  return guarded(out, [&](int64_t& value) {
+    const std::string_view wanted = text_of(name, "name");
+    const geolru_stats& all = required(stats, "stats");
     for (const geolru_stat& stat : std::span{all.items, all.count}) {
       if (stat.name != wanted) continue;
       value = stat.value;
@@ -133,11 +135,11 @@ geolru_status geolru_stats_find(const geolru_stats* stats, const char* name, int
   });
 }
 
-void geolru_stats_free(geolru_stats* stats) { c_api::StatsReport::destroy(stats); }
+void geolru_stats_free(geolru_stats* stats) { StatsReport::destroy(stats); }
 
 geolru_status geolru_health_get(const geolru_cache* cache, geolru_health** out) {
-  return c_api::HealthReport::make(out, [&](c_api::HealthReport& report) {
-    const geolru::Health health = c_api::cache_of(cache).health();
+  return HealthReport::make(out, [&](HealthReport& report) {
+    const geolru::Health health = cache_of(cache).health();
     report.ready = health.ready;
     report.caught_up = health.caught_up;
     report.warm = health.warm;
@@ -150,30 +152,30 @@ geolru_status geolru_health_get(const geolru_cache* cache, geolru_health** out) 
   });
 }
 
-void geolru_health_free(geolru_health* health) { c_api::HealthReport::destroy(health); }
+void geolru_health_free(geolru_health* health) { HealthReport::destroy(health); }
 
 geolru_status geolru_members_get(const geolru_cache* cache, geolru_members** out) {
-  return c_api::MembersReport::make(out, [&](c_api::MembersReport& report) {
-    for (const geolru::Member& member : c_api::cache_of(cache).members())
-      report.append(c_api::describe(member, report), report.items, report.count);
+  return MembersReport::make(out, [&](MembersReport& report) {
+    for (const geolru::Member& member : cache_of(cache).members())
+      report.append(describe(member, report), report.items, report.count);
   });
 }
 
-void geolru_members_free(geolru_members* members) { c_api::MembersReport::destroy(members); }
+void geolru_members_free(geolru_members* members) { MembersReport::destroy(members); }
 
 geolru_status geolru_staleness_get(const geolru_cache* cache, geolru_staleness** out) {
-  return c_api::StalenessReport::make(out, [&](c_api::StalenessReport& report) {
-    for (const geolru::Staleness& other : c_api::cache_of(cache).staleness())
+  return StalenessReport::make(out, [&](StalenessReport& report) {
+    for (const geolru::Staleness& other : cache_of(cache).staleness())
       report.append({report.keep(other.region), other.age.count(), other.age_of_all.count()}, report.items,
                     report.count);
   });
 }
 
-void geolru_staleness_free(geolru_staleness* staleness) { c_api::StalenessReport::destroy(staleness); }
+void geolru_staleness_free(geolru_staleness* staleness) { StalenessReport::destroy(staleness); }
 
 geolru_status geolru_usage_get(const geolru_cache* cache, geolru_usage** out) {
-  return c_api::UsageReport::make(out, [&](c_api::UsageReport& report) {
-    const geolru::Usage usage = c_api::cache_of(cache).usage();
+  return UsageReport::make(out, [&](UsageReport& report) {
+    const geolru::Usage usage = cache_of(cache).usage();
     std::size_t count = 0;  // Both lists share one array.
     for (const auto& [name, reads, writes, hit_ratio] : usage.kinds)
       report.append({report.keep(name), name.size(), reads, writes, hit_ratio}, report.kinds, count);
@@ -189,22 +191,19 @@ geolru_status geolru_usage_get(const geolru_cache* cache, geolru_usage** out) {
   });
 }
 
-void geolru_usage_free(geolru_usage* usage) {
-  c_api::UsageReport::destroy(static_cast<c_api::UsageView*>(usage));
-}
+void geolru_usage_free(geolru_usage* usage) { UsageReport::destroy(static_cast<UsageView*>(usage)); }
 
 geolru_status geolru_why_get(const geolru_cache* cache, const char* key, size_t key_size, geolru_why** out) {
-  return c_api::WhyReport::make(out, [&](c_api::WhyReport& report) {
-    static_cast<geolru_why&>(report) =
-        c_api::describe(c_api::cache_of(cache).why(c_api::key_of(key, key_size)), report);
+  return WhyReport::make(out, [&](WhyReport& report) {
+    static_cast<geolru_why&>(report) = describe(cache_of(cache).why(key_of(key, key_size)), report);
   });
 }
 
-void geolru_why_free(geolru_why* why) { c_api::WhyReport::destroy(why); }
+void geolru_why_free(geolru_why* why) { WhyReport::destroy(why); }
 
 geolru_status geolru_prometheus_text(const geolru_cache* cache, char** out) {
-  return c_api::guarded(out, [&](char*& copy) {
-    const std::string text = geolru::prometheus_text(c_api::cache_of(cache));
+  return guarded(out, [&](char*& copy) {
+    const std::string text = geolru::prometheus_text(cache_of(cache));
     copy = new char[text.size() + 1];
     copy[text.copy(copy, text.size())] = '\0';
   });

@@ -34,12 +34,13 @@ void report_event(geolru_listener listener, void* context, const Event& event) {
 }  // namespace
 }  // namespace geolru::c_api
 
+using namespace geolru::c_api;
+
 geolru_status geolru_scan(const geolru_cache* cache, uint64_t* cursor, size_t count, const char* prefix,
                           size_t prefix_size, geolru_listing** out) {
-  return c_api::ListingReport::make(out, [&](c_api::ListingReport& report) {
-    geolru::Cursor next{c_api::required(cursor, "cursor")};
-    for (geolru::Found& found :
-         c_api::cache_of(cache).scan(next, count, c_api::bytes_of(prefix, prefix_size, "prefix"))) {
+  return ListingReport::make(out, [&](ListingReport& report) {
+    geolru::Cursor next{required(cursor, "cursor")};
+    for (geolru::Found& found : cache_of(cache).scan(next, count, bytes_of(prefix, prefix_size, "prefix"))) {
       const std::size_t key_size = found.key.size();
       report.append({report.keep(std::move(found.key)), key_size, found.size, found.ttl.count()},
                     report.items, report.count);
@@ -48,23 +49,22 @@ geolru_status geolru_scan(const geolru_cache* cache, uint64_t* cursor, size_t co
   });
 }
 
-void geolru_listing_free(geolru_listing* listing) { c_api::ListingReport::destroy(listing); }
+void geolru_listing_free(geolru_listing* listing) { ListingReport::destroy(listing); }
 
 geolru_status geolru_watch(geolru_cache* cache, const char* prefix, size_t prefix_size,
                            geolru_listener listener, void* context, geolru_subscription** out) {
-  return c_api::guarded(out, [&](geolru_subscription*& subscription) {
-    c_api::required(listener, "listener");
-    geolru::Watch selected{.prefix = std::string{c_api::bytes_of(prefix, prefix_size, "prefix")}};
+  return guarded(out, [&](geolru_subscription*& subscription) {
+    required(listener, "listener");
+    geolru::Watch selected{.prefix = std::string{bytes_of(prefix, prefix_size, "prefix")}};
     const auto report = [listener, context](const geolru::Event& event) {
-      c_api::report_event(listener, context, event);
+      report_event(listener, context, event);
     };
-    subscription = new geolru_subscription{c_api::cache_of(cache).watch(std::move(selected), report)};
+    subscription = new geolru_subscription{cache_of(cache).watch(std::move(selected), report)};
   });
 }
 
 void geolru_subscription_free(geolru_subscription* subscription) { delete subscription; }
 
 geolru_status geolru_hash(const geolru_cache* cache, const char* key, size_t key_size, uint64_t* out) {
-  return c_api::guarded(
-      out, [&](uint64_t& hash) { hash = c_api::cache_of(cache).hash(c_api::key_of(key, key_size)); });
+  return guarded(out, [&](uint64_t& hash) { hash = cache_of(cache).hash(key_of(key, key_size)); });
 }

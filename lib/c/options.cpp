@@ -58,19 +58,21 @@ Handle* make_handle() {
 }  // namespace
 }  // namespace geolru::c_api
 
+using namespace geolru::c_api;
+
 const char* geolru_version(void) { return GEOLRU_VERSION; }
 
 // -- Options of an entry -----------------------------------------------------------------------------
 
-geolru_entry_options* geolru_entry_options_new(void) { return c_api::make_handle<geolru_entry_options>(); }
+geolru_entry_options* geolru_entry_options_new(void) { return make_handle<geolru_entry_options>(); }
 
 geolru_status geolru_entry_options_set(geolru_entry_options* options, const char* name, const char* text) {
-  return c_api::guarded([&] {
-    const bool is_reach = c_api::text_of(name, "name") == "reach";
-    const bool is_share = c_api::text_of(name, "name") == "verify_share";
-    auto* const duration = is_reach || is_share ? nullptr : &c_api::entry_duration(options, name);
-    geolru::SetOptions& members = c_api::required(options, "options").options;
-    const std::string_view given = c_api::text_of(text, "text");
+  return guarded([&] {
+    const bool is_reach = text_of(name, "name") == "reach";
+    const bool is_share = text_of(name, "name") == "verify_share";
+    auto* const duration = is_reach || is_share ? nullptr : &entry_duration(options, name);
+    geolru::SetOptions& members = required(options, "options").options;
+    const std::string_view given = text_of(text, "text");
     try {
       if (is_reach) {
         members.reach = geolru::parse_reach(given);
@@ -86,28 +88,27 @@ geolru_status geolru_entry_options_set(geolru_entry_options* options, const char
 }
 
 geolru_status geolru_entry_options_set_ms(geolru_entry_options* options, const char* name, int64_t ms) {
-  return c_api::guarded([&] { c_api::entry_duration(options, name) = std::chrono::milliseconds{ms}; });
+  return guarded([&] { entry_duration(options, name) = std::chrono::milliseconds{ms}; });
 }
 
 geolru_status geolru_entry_options_add_tag(geolru_entry_options* options, const char* tag, size_t tag_size) {
-  return c_api::guarded([&] {
-    c_api::required(options, "options").options.tags.emplace_back(c_api::bytes_of(tag, tag_size, "tag"));
-  });
+  return guarded(
+      [&] { required(options, "options").options.tags.emplace_back(bytes_of(tag, tag_size, "tag")); });
 }
 
 geolru_status geolru_entry_options_keep_ttl(geolru_entry_options* options, bool keep) {
-  return c_api::guarded([&] { c_api::required(options, "options").options.keep_ttl = keep; });
+  return guarded([&] { required(options, "options").options.keep_ttl = keep; });
 }
 
 geolru_status geolru_entry_options_as_of(geolru_entry_options* options, int64_t unix_ms) {
   using Clock = std::chrono::system_clock;
   using std::chrono::milliseconds;
-  return c_api::guarded([&] {
+  return guarded([&] {
     if (unix_ms < 0 || unix_ms > std::chrono::floor<milliseconds>(Clock::duration::max()).count()) {
       throw std::invalid_argument{"geolru: as_of is " + std::to_string(unix_ms) +
                                   "; pass milliseconds since 1970, and no smaller unit"};
     }
-    c_api::required(options, "options").as_of = Clock::time_point{milliseconds{unix_ms}};
+    required(options, "options").as_of = Clock::time_point{milliseconds{unix_ms}};
   });
 }
 
@@ -115,11 +116,10 @@ void geolru_entry_options_free(geolru_entry_options* options) { delete options; 
 
 // -- A clock for tests -------------------------------------------------------------------------------
 
-geolru_clock* geolru_clock_new(void) { return c_api::make_handle<geolru_clock>(); }
+geolru_clock* geolru_clock_new(void) { return make_handle<geolru_clock>(); }
 
 geolru_status geolru_clock_advance(geolru_clock* clock, int64_t ms) {
-  return c_api::guarded(
-      [&] { c_api::required(clock, "clock").clock->advance(std::chrono::milliseconds{ms}); });
+  return guarded([&] { required(clock, "clock").clock->advance(std::chrono::milliseconds{ms}); });
 }
 
 void geolru_clock_free(geolru_clock* clock) { delete clock; }
@@ -127,17 +127,14 @@ void geolru_clock_free(geolru_clock* clock) { delete clock; }
 // -- Options of a cache ------------------------------------------------------------------------------
 
 void geolru_log_to_stderr(void*, geolru_log_level level, const char* text) {
-  c_api::guarded(
-      [&] { geolru::log_to_stderr(static_cast<geolru::LogLevel>(level), c_api::text_of(text, "text")); });
+  guarded([&] { geolru::log_to_stderr(static_cast<geolru::LogLevel>(level), text_of(text, "text")); });
 }
 
-geolru_options* geolru_options_new(void) { return c_api::make_handle<geolru_options>(); }
+geolru_options* geolru_options_new(void) { return make_handle<geolru_options>(); }
 
 geolru_status geolru_options_set(geolru_options* options, const char* name, const char* text) {
-  return c_api::guarded([&] {
-    geolru::set_option(c_api::members_of(options), c_api::text_of(name, "name"),
-                       c_api::text_of(text, "text"));
-  });
+  return guarded(
+      [&] { geolru::set_option(members_of(options), text_of(name, "name"), text_of(text, "text")); });
 }
 
 const char* geolru_option_name(size_t index) {
@@ -146,50 +143,47 @@ const char* geolru_option_name(size_t index) {
 }
 
 geolru_status geolru_options_from_env(geolru_options* options) {
-  return c_api::guarded([&] {
-    geolru::Options& members = c_api::members_of(options);
+  return guarded([&] {
+    geolru::Options& members = members_of(options);
     members = geolru::options_from_env(members);
   });
 }
 
 geolru_status geolru_options_from_url(geolru_options* options, const char* url) {
-  return c_api::guarded([&] {
-    geolru::Options& members = c_api::members_of(options);
-    members = geolru::options_from_url(c_api::text_of(url, "url"), members);
+  return guarded([&] {
+    geolru::Options& members = members_of(options);
+    members = geolru::options_from_url(text_of(url, "url"), members);
   });
 }
 
 geolru_status geolru_options_add_secret(geolru_options* options, const char* secret, size_t secret_size) {
-  return c_api::guarded([&] {
-    c_api::members_of(options).secrets.emplace_back(c_api::bytes_of(secret, secret_size, "secret"));
-  });
+  return guarded([&] { members_of(options).secrets.emplace_back(bytes_of(secret, secret_size, "secret")); });
 }
 
 geolru_status geolru_options_check(const geolru_options* options) {
-  return c_api::guarded([&] { geolru::check_options(c_api::required(options, "options").options); });
+  return guarded([&] { geolru::check_options(required(options, "options").options); });
 }
 
 geolru_status geolru_options_set_clock(geolru_options* options, const geolru_clock* clock) {
-  return c_api::guarded(
-      [&] { c_api::members_of(options).clock = clock != nullptr ? clock->clock : nullptr; });
+  return guarded([&] { members_of(options).clock = clock != nullptr ? clock->clock : nullptr; });
 }
 
 geolru_status geolru_options_set_log(geolru_options* options, geolru_log log, void* context) {
-  return c_api::guarded([&] {
-    c_api::members_of(options).log = [log, context](geolru::LogLevel level, std::string_view text) {
+  return guarded([&] {
+    members_of(options).log = [log, context](geolru::LogLevel level, std::string_view text) {
       if (log != nullptr) log(context, static_cast<geolru_log_level>(level), std::string{text}.c_str());
     };
   });
 }
 
 geolru_status geolru_options_set_loader(geolru_options* options, geolru_loader loader, void* context) {
-  return c_api::guarded([&] {
-    auto& member = c_api::members_of(options).loader;
+  return guarded([&] {
+    auto& member = members_of(options).loader;
     member = nullptr;
     if (loader == nullptr) return;
     member = [loader, context](std::string_view key) -> std::optional<std::string> {
-      auto loaded = c_api::produce(
-          [&](geolru_result* result) { return loader(context, key.data(), key.size(), result); });
+      auto loaded =
+          produce([&](geolru_result* result) { return loader(context, key.data(), key.size(), result); });
       if (!loaded) return std::nullopt;
       return std::move(loaded->value);
     };
@@ -199,24 +193,23 @@ geolru_status geolru_options_set_loader(geolru_options* options, geolru_loader l
 void geolru_options_free(geolru_options* options) { delete options; }
 
 geolru_status geolru_parse_size(const char* text, size_t* out) {
-  return c_api::guarded(out, [&](size_t& size) { size = geolru::parse_size(c_api::text_of(text, "text")); });
+  return guarded(out, [&](size_t& size) { size = geolru::parse_size(text_of(text, "text")); });
 }
 
 geolru_status geolru_parse_duration(const char* text, int64_t* out_ms) {
-  return c_api::guarded(
-      out_ms, [&](int64_t& ms) { ms = geolru::parse_duration(c_api::text_of(text, "text")).count(); });
+  return guarded(out_ms, [&](int64_t& ms) { ms = geolru::parse_duration(text_of(text, "text")).count(); });
 }
 
 // -- Opening and closing -----------------------------------------------------------------------------
 
 geolru_status geolru_open(const geolru_options* options, geolru_cache** out) {
-  return c_api::guarded(out, [&](geolru_cache*& cache) {
+  return guarded(out, [&](geolru_cache*& cache) {
     cache = new geolru_cache{geolru::Cache{options != nullptr ? options->options : geolru::Options{}}};
   });
 }
 
 geolru_status geolru_leave(geolru_cache* cache) {
-  return c_api::guarded([&] { c_api::cache_of(cache).close(); });
+  return guarded([&] { cache_of(cache).close(); });
 }
 
 void geolru_close(geolru_cache* cache) { delete cache; }

@@ -56,6 +56,8 @@ std::vector<std::pair<std::string_view, Loaded>> run_many_loader(geolru_many_loa
 }  // namespace
 }  // namespace geolru::c_api
 
+using namespace geolru::c_api;
+
 const char* geolru_value_data(const geolru_value* value) {
   return value != nullptr ? value->value.view().data() : "";
 }
@@ -63,21 +65,18 @@ const char* geolru_value_data(const geolru_value* value) {
 size_t geolru_value_size(const geolru_value* value) { return value != nullptr ? value->value.size() : 0; }
 
 geolru_status geolru_value_copy(const geolru_value* value, geolru_value** out) {
-  return c_api::guarded(
-      out, [&](geolru_value*& copy) { copy = new geolru_value{c_api::required(value, "value")}; });
+  return guarded(out, [&](geolru_value*& copy) { copy = new geolru_value{required(value, "value")}; });
 }
 
 void geolru_value_free(geolru_value* value) { delete value; }
 
 geolru_status geolru_result_set(geolru_result* result, const char* value, size_t value_size,
                                 const geolru_entry_options* options) {
-  return c_api::guarded(
-      [&] { c_api::required(result, "result").loaded = c_api::loaded_of(value, value_size, options); });
+  return guarded([&] { required(result, "result").loaded = loaded_of(value, value_size, options); });
 }
 
 geolru_status geolru_get(geolru_cache* cache, const char* key, size_t key_size, geolru_value** out) {
-  return c_api::read_one(cache, key, key_size, out,
-                         [](geolru::Cache& in, auto wanted) { return in.get(wanted); });
+  return read_one(cache, key, key_size, out, [](geolru::Cache& in, auto wanted) { return in.get(wanted); });
 }
 
 geolru_status geolru_fetch(geolru_cache* cache, const char* key, size_t key_size, geolru_value** out) {
@@ -86,28 +85,26 @@ geolru_status geolru_fetch(geolru_cache* cache, const char* key, size_t key_size
 
 geolru_status geolru_fetch_with(geolru_cache* cache, const char* key, size_t key_size,
                                 geolru_fetch_options options, geolru_value** out) {
-  return c_api::read_one(cache, key, key_size, out, [&](geolru::Cache& in, auto wanted) {
-    return in.fetch(wanted, c_api::fetch_options_of(options));
+  return read_one(cache, key, key_size, out, [&](geolru::Cache& in, auto wanted) {
+    return in.fetch(wanted, fetch_options_of(options));
   });
 }
 
 geolru_status geolru_fetch_checked(geolru_cache* cache, const char* key, size_t key_size, int64_t timeout_ms,
                                    geolru_fetch_options options, geolru_value** out) {
   geolru::Checked checked;
-  const geolru_status status =
-      c_api::read_one(cache, key, key_size, out, [&](geolru::Cache& in, auto wanted) {
-        checked =
-            in.fetch_checked(wanted, std::chrono::milliseconds{timeout_ms}, c_api::fetch_options_of(options));
-        return std::move(checked.value);
-      });
-  return checked.is_unreachable ? c_api::fail_unreachable() : status;
+  const geolru_status status = read_one(cache, key, key_size, out, [&](geolru::Cache& in, auto wanted) {
+    checked = in.fetch_checked(wanted, std::chrono::milliseconds{timeout_ms}, fetch_options_of(options));
+    return std::move(checked.value);
+  });
+  return checked.is_unreachable ? fail_unreachable() : status;
 }
 
 geolru_status geolru_fetch_entry(geolru_cache* cache, const char* key, size_t key_size,
                                  geolru_fetch_options options, geolru_value** out, int64_t* out_ttl_ms) {
-  return c_api::read_one(cache, key, key_size, out, [&](geolru::Cache& in, std::string_view wanted) {
-    int64_t& ttl_ms = c_api::required(out_ttl_ms, "out_ttl_ms") = 0;
-    std::optional<geolru::FetchedEntry> entry = in.fetch_entry(wanted, c_api::fetch_options_of(options));
+  return read_one(cache, key, key_size, out, [&](geolru::Cache& in, std::string_view wanted) {
+    int64_t& ttl_ms = required(out_ttl_ms, "out_ttl_ms") = 0;
+    std::optional<geolru::FetchedEntry> entry = in.fetch_entry(wanted, fetch_options_of(options));
     if (entry) ttl_ms = entry->ttl.count();
     return entry ? std::optional{std::move(entry->value)} : std::nullopt;
   });
@@ -115,20 +112,20 @@ geolru_status geolru_fetch_entry(geolru_cache* cache, const char* key, size_t ke
 
 geolru_status geolru_get_or_load(geolru_cache* cache, const char* key, size_t key_size, geolru_loader loader,
                                  void* context, const geolru_entry_options* options, geolru_value** out) {
-  return c_api::read_one(cache, key, key_size, out, [&](geolru::Cache& in, std::string_view wanted) {
-    c_api::required(loader, "loader");
+  return read_one(cache, key, key_size, out, [&](geolru::Cache& in, std::string_view wanted) {
+    required(loader, "loader");
     const auto load = [&](std::string_view missed) {
-      return c_api::produce(
+      return produce(
           [&](geolru_result* result) { return loader(context, missed.data(), missed.size(), result); });
     };
-    return in.get_or_load(wanted, load, c_api::options_of(options));
+    return in.get_or_load(wanted, load, options_of(options));
   });
 }
 
 geolru_status geolru_get_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                               geolru_value** out) {
-  return c_api::read_many(cache, keys, count, out,
-                          [](geolru::Cache& in, auto wanted) { return in.get_many(wanted); });
+  return read_many(cache, keys, count, out,
+                   [](geolru::Cache& in, auto wanted) { return in.get_many(wanted); });
 }
 
 geolru_status geolru_fetch_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
@@ -138,42 +135,39 @@ geolru_status geolru_fetch_many(geolru_cache* cache, const geolru_bytes* keys, s
 
 geolru_status geolru_fetch_many_with(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                      geolru_fetch_options options, geolru_value** out) {
-  return c_api::read_many(cache, keys, count, out, [&](geolru::Cache& in, auto wanted) {
-    return in.fetch_many(wanted, c_api::fetch_options_of(options));
+  return read_many(cache, keys, count, out, [&](geolru::Cache& in, auto wanted) {
+    return in.fetch_many(wanted, fetch_options_of(options));
   });
 }
 
 geolru_status geolru_get_or_load_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                       geolru_many_loader loader, void* context,
                                       const geolru_entry_options* options, geolru_value** out) {
-  return c_api::read_many(cache, keys, count, out,
-                          [&](geolru::Cache& in, std::span<const std::string_view> wanted) {
-                            c_api::required(loader, "loader");
-                            const auto load = [&](std::span<const std::string_view> missed) {
-                              return c_api::run_many_loader(loader, context, missed);
-                            };
-                            return in.get_or_load_many(wanted, load, c_api::options_of(options));
-                          });
+  return read_many(cache, keys, count, out, [&](geolru::Cache& in, std::span<const std::string_view> wanted) {
+    required(loader, "loader");
+    const auto load = [&](std::span<const std::string_view> missed) {
+      return run_many_loader(loader, context, missed);
+    };
+    return in.get_or_load_many(wanted, load, options_of(options));
+  });
 }
 
 geolru_status geolru_read(geolru_cache* cache, const char* key, size_t key_size, geolru_reader reader,
                           void* context) {
-  return c_api::guarded([&] {
-    c_api::required(reader, "reader");
+  return guarded([&] {
+    required(reader, "reader");
     const auto read = [&](std::string_view value) { reader(context, value.data(), value.size()); };
-    return c_api::cache_of(cache).read(c_api::key_of(key, key_size), read) ? GEOLRU_OK : GEOLRU_MISS;
+    return cache_of(cache).read(key_of(key, key_size), read) ? GEOLRU_OK : GEOLRU_MISS;
   });
 }
 
 geolru_status geolru_contains(const geolru_cache* cache, const char* key, size_t key_size) {
-  return c_api::guarded([&] {
-    return c_api::cache_of(cache).contains(c_api::key_of(key, key_size)) ? GEOLRU_OK : GEOLRU_MISS;
-  });
+  return guarded([&] { return cache_of(cache).contains(key_of(key, key_size)) ? GEOLRU_OK : GEOLRU_MISS; });
 }
 
 geolru_status geolru_ttl(const geolru_cache* cache, const char* key, size_t key_size, int64_t* out_ms) {
-  return c_api::guarded(out_ms, [&](int64_t& ms) {
-    const auto left = c_api::cache_of(cache).ttl(c_api::key_of(key, key_size));
+  return guarded(out_ms, [&](int64_t& ms) {
+    const auto left = cache_of(cache).ttl(key_of(key, key_size));
     if (!left) return GEOLRU_MISS;
     ms = left->count();
     return GEOLRU_OK;

@@ -21,24 +21,25 @@ geolru_status await(geolru_cache* cache, int64_t timeout_ms, const char* missing
 }  // namespace
 }  // namespace geolru::c_api
 
+using namespace geolru::c_api;
+
 geolru_status geolru_token_to_text(geolru_token token, char out[GEOLRU_TOKEN_TEXT_SIZE]) {
-  return c_api::guarded(out, [&](char&) {
-    out[c_api::token_of(token).to_string().copy(out, GEOLRU_TOKEN_TEXT_SIZE - 1)] = '\0';
-  });
+  return guarded(
+      out, [&](char&) { out[token_of(token).to_string().copy(out, GEOLRU_TOKEN_TEXT_SIZE - 1)] = '\0'; });
 }
 
 geolru_status geolru_token_from_text(const char* text, geolru_token* out) {
-  return c_api::guarded(out, [&](geolru_token& token) {
-    const auto parsed = geolru::WriteToken::from_string(c_api::text_of(text, "text"));
+  return guarded(out, [&](geolru_token& token) {
+    const auto parsed = geolru::WriteToken::from_string(text_of(text, "text"));
     if (!parsed)
       throw std::invalid_argument{"geolru: " + geolru::text::quote(text) + " is not the text of a token"};
-    c_api::store_token(*parsed, &token);
+    store_token(*parsed, &token);
   });
 }
 
 int geolru_token_compare(geolru_token a, geolru_token b) {
-  const geolru::WriteToken first = c_api::token_of(a);
-  const geolru::WriteToken second = c_api::token_of(b);
+  const geolru::WriteToken first = token_of(a);
+  const geolru::WriteToken second = token_of(b);
   return first == second ? 0 : first < second ? -1 : 1;
 }
 
@@ -51,80 +52,72 @@ geolru_status geolru_set(geolru_cache* cache, const char* key, size_t key_size, 
 
 geolru_status geolru_set_with(geolru_cache* cache, const char* key, size_t key_size, const char* value,
                               size_t value_size, const geolru_entry_options* options, geolru_token* out) {
-  return c_api::guarded_write(out, [&] {
-    return c_api::cache_of(cache).set(c_api::key_of(key, key_size),
-                                      c_api::bytes_of(value, value_size, "value"),
-                                      c_api::options_of(options));
+  return guarded_write(out, [&] {
+    return cache_of(cache).set(key_of(key, key_size), bytes_of(value, value_size, "value"),
+                               options_of(options));
   });
 }
 
 geolru_status geolru_set_many(geolru_cache* cache, const geolru_bytes* keys, const geolru_bytes* values,
                               size_t count, const geolru_entry_options* options, geolru_token* out) {
-  return c_api::guarded_write(out, [&] {
-    const std::vector<std::string_view> names = c_api::keys_of(keys, count);
+  return guarded_write(out, [&] {
+    const std::vector<std::string_view> names = keys_of(keys, count);
     std::vector<std::pair<std::string_view, std::string_view>> entries;
     entries.reserve(count);
-    for (const geolru_bytes& value : c_api::array_of(values, count, "values"))
-      entries.emplace_back(names[entries.size()], c_api::bytes_of(value.data, value.size, "values[i].data"));
-    return c_api::cache_of(cache).set_many(entries, c_api::options_of(options));
+    for (const geolru_bytes& value : array_of(values, count, "values"))
+      entries.emplace_back(names[entries.size()], bytes_of(value.data, value.size, "values[i].data"));
+    return cache_of(cache).set_many(entries, options_of(options));
   });
 }
 
 geolru_status geolru_update(geolru_cache* cache, const char* key, size_t key_size, geolru_updater updater,
                             void* context, const geolru_entry_options* options, geolru_token* out) {
-  c_api::store_token({}, out);
-  return c_api::guarded([&] {
-    const geolru::ValueChange change = c_api::change_by(updater, context);
-    const auto token =
-        c_api::cache_of(cache).update(c_api::key_of(key, key_size), change, c_api::options_of(options));
+  store_token({}, out);
+  return guarded([&] {
+    const geolru::ValueChange change = change_by(updater, context);
+    const auto token = cache_of(cache).update(key_of(key, key_size), change, options_of(options));
     if (!token) return GEOLRU_MISS;
-    c_api::store_token(*token, out);
+    store_token(*token, out);
     return GEOLRU_OK;
   });
 }
 
 geolru_status geolru_erase(geolru_cache* cache, const char* key, size_t key_size, geolru_token* out) {
-  return c_api::guarded_write(out,
-                              [&] { return c_api::cache_of(cache).erase(c_api::key_of(key, key_size)); });
+  return guarded_write(out, [&] { return cache_of(cache).erase(key_of(key, key_size)); });
 }
 
 geolru_status geolru_erase_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                 geolru_token* out) {
-  return c_api::guarded_write(out,
-                              [&] { return c_api::cache_of(cache).erase_many(c_api::keys_of(keys, count)); });
+  return guarded_write(out, [&] { return cache_of(cache).erase_many(keys_of(keys, count)); });
 }
 
 geolru_status geolru_erase_tag(geolru_cache* cache, const char* tag, size_t tag_size, geolru_token* out) {
-  return c_api::guarded_write(
-      out, [&] { return c_api::cache_of(cache).erase_tag(c_api::bytes_of(tag, tag_size, "tag")); });
+  return guarded_write(out, [&] { return cache_of(cache).erase_tag(bytes_of(tag, tag_size, "tag")); });
 }
 
 geolru_status geolru_clear(geolru_cache* cache, geolru_token* out) {
-  return c_api::guarded_write(out, [&] { return c_api::cache_of(cache).clear(); });
+  return guarded_write(out, [&] { return cache_of(cache).clear(); });
 }
 
 geolru_status geolru_wait(geolru_cache* cache, geolru_token token, size_t regions, size_t neighbours,
                           int64_t timeout_ms) {
-  return c_api::await(cache, timeout_ms, "geolru: too few nodes have acknowledged the write",
-                      [&](geolru::Cache& in, auto timeout) {
-                        return in.wait(c_api::token_of(token), {.regions = regions, .neighbours = neighbours},
-                                       timeout);
-                      });
+  return await(cache, timeout_ms, "geolru: too few nodes have acknowledged the write",
+               [&](geolru::Cache& in, auto timeout) {
+                 return in.wait(token_of(token), {.regions = regions, .neighbours = neighbours}, timeout);
+               });
 }
 
 geolru_status geolru_wait_applied(geolru_cache* cache, geolru_token token, int64_t timeout_ms) {
-  return c_api::await(
-      cache, timeout_ms, "geolru: the write has not arrived at this node",
-      [&](geolru::Cache& in, auto timeout) { return in.wait_applied(c_api::token_of(token), timeout); });
+  return await(cache, timeout_ms, "geolru: the write has not arrived at this node",
+               [&](geolru::Cache& in, auto timeout) { return in.wait_applied(token_of(token), timeout); });
 }
 
 geolru_status geolru_wait_ready(geolru_cache* cache, int64_t timeout_ms) {
-  return c_api::await(cache, timeout_ms,
-                      "geolru: this node is not ready; geolru_health_get lists its problems",
-                      [](geolru::Cache& in, auto timeout) { return in.wait_ready(timeout); });
+  return await(cache, timeout_ms, "geolru: this node is not ready; geolru_health_get lists its problems",
+               [](geolru::Cache& in, auto timeout) { return in.wait_ready(timeout); });
 }
 
 geolru_status geolru_drain(geolru_cache* cache, int64_t timeout_ms) {
-  return c_api::await(cache, timeout_ms, "geolru: this node is still handing over its keys",
-                      [](geolru::Cache& in, auto timeout) { return in.drain(timeout); });
+  return await(cache, timeout_ms, "geolru: this node is still handing over its keys",
+               [](geolru::Cache& in, auto timeout) { return in.drain(timeout); });
 }
