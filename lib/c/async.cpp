@@ -28,25 +28,19 @@ WriteCallback report_write(geolru_write_done done, void* context) {
   };
 }
 
-/// The arguments of a geolru_many_done. They are allocated before the call begins, so that reporting its
-/// outcome cannot fail.
-class ManyOutcomes {
- public:
-  explicit ManyOutcomes(std::size_t count) : handles_(count), pointers_(count) {}
-
-  void report(geolru_many_done done, void* context, std::vector<std::optional<Value>> values) {
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      if (!values[i]) continue;
-      handles_[i].value = std::move(*values[i]);
-      pointers_[i] = &handles_[i];
-    }
-    done(context, pointers_.data(), pointers_.size());
-  }
-
- private:
-  std::vector<geolru_value> handles_;
-  std::vector<const geolru_value*> pointers_;
-};
+/// Allocates the arguments of `done` before the call begins, so that reporting its outcome cannot fail.
+FetchManyCallback report_many(geolru_many_done done, void* context, std::size_t count) {
+  return
+      [done, context, handles = std::vector<geolru_value>(count),
+       pointers = std::vector<const geolru_value*>(count)](std::vector<std::optional<Value>> values) mutable {
+        for (std::size_t i = 0; i < values.size(); ++i) {
+          if (!values[i]) continue;
+          handles[i].value = std::move(*values[i]);
+          pointers[i] = &handles[i];
+        }
+        done(context, pointers.data(), pointers.size());
+      };
+}
 
 /// Frees `promise`, and fulfils it with the result of `produce_value()`, or with the exception of that call.
 template <typename Produce>
@@ -110,11 +104,7 @@ geolru_status geolru_fetch_many_async_with(geolru_cache* cache, const geolru_byt
   return guarded([&] {
     required(done, "done");
     const std::vector<std::string_view> wanted = keys_of(keys, count);
-    auto report = [done, context,
-                   outcomes = ManyOutcomes{count}](std::vector<std::optional<geolru::Value>> values) mutable {
-      outcomes.report(done, context, std::move(values));
-    };
-    cache_of(cache).fetch_many_async(wanted, std::move(report), fetch_options_of(options));
+    cache_of(cache).fetch_many_async(wanted, report_many(done, context, count), fetch_options_of(options));
   });
 }
 
