@@ -76,12 +76,7 @@ bool Core::expects_confirmed(const Miss& miss) const {
 
 bool Core::knows_absent(const Miss& miss) {
   if (!expects_confirmed(miss) || role().has_member()) return false;
-  bool is_absent = false;
-  const auto ask = [&, hash = store.hash(miss.key)](gossip::Engine& engine, gossip::Now now) {
-    is_absent = engine.knows_absent(now, hash);
-  };
-  port.with_engine(std::cref(ask));
-  return is_absent;
+  return ask_engine(&gossip::Engine::knows_absent, store.hash(miss.key));
 }
 
 gossip::CallRequest Core::set_request(std::string_view key, std::string_view value,

@@ -77,6 +77,17 @@ class Core {
     return Id{++last_id_};
   }
 
+  /// Returns `question(engine, now, arguments...)`, which runs with the engine locked.
+  template <typename Question, typename... Arguments>
+  [[nodiscard]] auto ask_engine(const Question& question, const Arguments&... arguments) {
+    std::invoke_result_t<Question, gossip::Engine&, gossip::Now, Arguments...> result{};
+    const auto ask = [&](gossip::Engine& engine, gossip::Now now) {
+      result = std::invoke(question, engine, now, arguments...);
+    };
+    port.with_engine(std::cref(ask));
+    return result;
+  }
+
   /// Returns a request with a new id. `will_load` is true if the caller runs a loader unless the value is found.
   [[nodiscard]] gossip::FetchRequest fetch_request(const Miss& miss, bool will_load);
   /// Returns true if the caller relies only on confirmed writes, which have reached this node already.

@@ -39,9 +39,7 @@ bool Cache::Impl::wait_for_engine(const std::function<bool(gossip::Engine&, goss
       seen = progress;
     }
     const Steady::time_point now = Steady::now();
-    bool is_done = false;
-    loop.with_engine([&](gossip::Engine& engine, gossip::Now at) { is_done = holds(engine, at); });
-    if (is_done) return true;
+    if (ask_engine(holds)) return true;
     if (now >= deadline) return false;
     crdt::WaitableLock lock{progress_mutex};
     lock.wait_until(progressed, std::min(deadline, now + check_interval),
@@ -79,10 +77,7 @@ bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
   wait.goal = gossip::Wait::Goal::applied;
   if (run_blocking<Awaiting>(cache, wait)) return true;
   // A closed cache waits for nothing, but still knows what it has applied.
-  bool has_applied = false;
-  cache.loop.with_engine(
-      [&](gossip::Engine& engine, gossip::Now now) { has_applied = engine.has_applied(now, write); });
-  return has_applied;
+  return cache.ask_engine(&gossip::Engine::has_applied, write);
 }
 
 bool Cache::drain(std::chrono::milliseconds timeout) {
@@ -95,8 +90,7 @@ bool Cache::drain(std::chrono::milliseconds timeout) {
 
 bool Cache::wait_ready(std::chrono::milliseconds timeout) {
   Impl& cache = impl();
-  const auto is_ready = [](const gossip::Engine& engine, gossip::Now now) { return engine.is_ready(now); };
-  return !cache.replicated || cache.wait_for_engine(is_ready, timeout) || cache.is_closed();
+  return !cache.replicated || cache.wait_for_engine(&gossip::Engine::is_ready, timeout) || cache.is_closed();
 }
 
 }  // namespace geolru

@@ -65,7 +65,8 @@ Poll Fetching::poll() {
     Request& first = requests_.front();
     if (first.wait.is_pending()) {
       if (now < deadline_) return deadline_;
-      if (then_ == Then::returns && !first.miss.options.rewrites && is_chasing(first.miss.key))
+      if (then_ == Then::returns && !first.miss.options.rewrites &&
+          core_.ask_engine(&gossip::Engine::is_chasing, core_.store.hash(first.miss.key)))
         return deadline_after(core_.port, core_.fetch_timeout);
     }
     take_result(first) ? first.miss.set_unreachable(false) : ask_again(first.miss);
@@ -93,14 +94,6 @@ bool Fetching::take_result(Request& request) {
   // The key was written again after the answer, so even a call that does not insist asks for the new value.
   if (then_ != Then::insists) next_round_.push_back(miss);
   return false;
-}
-
-bool Fetching::is_chasing(std::string_view key) {
-  bool is_chasing = false;
-  core_.port.with_engine([&](gossip::Engine& engine, gossip::Now now) {
-    is_chasing = engine.is_chasing(now, core_.store.hash(key));
-  });
-  return is_chasing;
 }
 
 void fetch_blocking(Core& core, std::span<const Miss> misses, std::optional<crdt::Ms> insists_for) {

@@ -39,7 +39,6 @@ class Fetching {
   [[nodiscard]] crdt::Ms elapsed() const {
     return std::chrono::floor<crdt::Ms>(core_.port.uptime() - began_);
   }
-  [[nodiscard]] bool is_chasing(std::string_view key);
 
   Core& core_;
   const Then then_;

@@ -1,6 +1,5 @@
 // lib/observe/stats.cpp – statistics, members and staleness of a Cache; see geolru/cache.hpp.
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include <geolru/cache.hpp>
@@ -61,10 +60,8 @@ std::string to_hexadecimal(crdt::Origin origin) {
 }
 
 std::vector<Staleness> Cache::staleness() const {
-  std::map<std::string, gossip::RegionStaleness> ages;
-  if (!impl().is_closed()) {
-    impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { ages = engine.staleness(now); });
-  }
+  if (impl().is_closed()) return {};
+  const auto ages = impl().ask_engine(&gossip::Engine::staleness);
   std::vector<Staleness> regions;
   regions.reserve(ages.size());
   for (auto& [region, behind] : ages)
@@ -77,8 +74,7 @@ std::vector<Member> Cache::members() const {
     return {
         {.name = impl().name, .region = impl().region, .self = true, .lag_known = true, .zone = impl().zone}};
   }
-  std::vector<gossip::MemberView> views;
-  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { views = engine.members(now); });
+  std::vector<gossip::MemberView> views = impl().ask_engine(&gossip::Engine::members);
   std::vector<Member> members;
   members.reserve(views.size());
   for (gossip::MemberView& view : views) members.push_back(to_member(std::move(view)));
@@ -87,8 +83,7 @@ std::vector<Member> Cache::members() const {
 
 Health Cache::health() const {
   Health health{.ready = true, .caught_up = true, .warm = true};
-  if (impl().replicated && !impl().is_closed())
-    impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
+  if (!impl().is_local()) health = impl().ask_engine(&gossip::Engine::health);
   if (impl().loads.is_source_behind())
     health.problems.push_back({"source_behind",
                                "a loader's as_of is more than 5 s old, so its values may not be "
