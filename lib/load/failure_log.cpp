@@ -1,7 +1,5 @@
 #include "lib/load/failure_log.hpp"
 
-#include <string_view>
-
 #include "gossip/transport/callbacks.hpp"
 
 namespace geolru {
