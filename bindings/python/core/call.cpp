@@ -25,17 +25,15 @@ class Promise {
   [[nodiscard]] bool has_ended() const { return !promise_; }
   [[nodiscard]] LoadPromise take() {
     if (!promise_) raise(PyExc_RuntimeError, "geolru: this load has already ended");
-    return *std::exchange(promise_, std::nullopt);
+    return std::move(promise_);
   }
   void abandon() {
     if (promise_) take().abandon();
   }
-  void note_caller_left() {
-    if (promise_) promise_->note_caller_left();
-  }
+  void note_caller_left() { promise_.note_caller_left(); }
 
  private:
-  std::optional<LoadPromise> promise_;
+  LoadPromise promise_;
 };
 using SharedPromise = std::shared_ptr<Promise>;
 
