@@ -190,19 +190,19 @@ bool Server::postpones(ClientId id) {
   return true;
 }
 
+void Server::notify(ClientId id, void (Connection::*event)()) {
+  if (const auto found = connections_.find(id); found != connections_.end()) (found->second.*event)();
+}
+
 void Server::resume_next_turn(ClientId id) {
-  node_.mailbox.post([this, id] {
-    if (const auto found = connections_.find(id); found != connections_.end()) found->second.on_next_turn();
-  });
+  node_.mailbox.post([this, id] { notify(id, &Connection::on_next_turn); });
 }
 
 void Server::wake_soon(ClientId id) {
   const auto on_time = [](uv_timer_t* timer) {
     Server& self = server_of(timer);
-    for (const ClientId each : std::exchange(self.lingering_, {})) {
-      if (const auto found = self.connections_.find(each); found != self.connections_.end())
-        found->second.on_lingered();
-    }
+    for (const ClientId each : std::exchange(self.lingering_, {}))
+      self.notify(each, &Connection::on_lingered);
   };
   lingering_.push_back(id);
   if (lingering_.size() == 1) uv_timer_start(&linger_timer_, on_time, linger_ms, 0);
@@ -214,10 +214,8 @@ void Server::end_doubt_later(ClientId id) {
 }
 
 void Server::end_doubts() {
-  for (; !doubted_.empty() && doubted_.front().first <= uv_now(&loop_); doubted_.pop_front()) {
-    if (const auto found = connections_.find(doubted_.front().second); found != connections_.end())
-      found->second.on_doubt_ended();
-  }
+  for (; !doubted_.empty() && doubted_.front().first <= uv_now(&loop_); doubted_.pop_front())
+    notify(doubted_.front().second, &Connection::on_doubt_ended);
   if (doubted_.empty()) return;
   const auto on_time = [](uv_timer_t* timer) { server_of(timer).end_doubts(); };
   uv_timer_start(&doubt_timer_, on_time, doubted_.front().first - uv_now(&loop_), 0);
@@ -229,8 +227,7 @@ void Server::end_turn() {
   while (node_.mailbox.has_own_tasks() || !woken_.empty() || node_.locks.has_due() ||
          node_.batches.has_due()) {
     node_.mailbox.run_own_tasks();
-    for (const ClientId id : std::exchange(woken_, {}))
-      if (const auto found = connections_.find(id); found != connections_.end()) found->second.on_woken();
+    for (const ClientId id : std::exchange(woken_, {})) notify(id, &Connection::on_woken);
     node_.locks.resume_due();
     if (!node_.mailbox.has_own_tasks()) node_.batches.send_due();
   }

@@ -97,6 +97,7 @@ class Server {
   void on_connection(uv_stream_t& listener);
   void on_signal(int number);
   void on_tick();
+  void notify(ClientId id, void (Connection::*event)());
   void end_turn();
   void end_doubts();
   /// Logs each change and each new error once, and always logs the result if SIGHUP has asked for it.
