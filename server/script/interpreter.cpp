@@ -143,7 +143,7 @@ int describe_error(lua_State* lua) {
   for (int level = 1; line == 0 && level < levels_max && lua_getstack(lua, level, &frame) != 0; ++level)
     if (lua_getinfo(lua, "Sl", &frame) != 0 && std::string_view{frame.source} == chunk_name)
       line = frame.currentline;
-  if (!lua_istable(lua, 1) || !push_text_field(lua, 1, "err"))
+  if (!lua_istable(lua, 1) || !push_field(lua, 1, "err", LUA_TSTRING))
     lua_pushfstring(lua, "ERR %s", lua_isstring(lua, 1) != 0 ? lua_tostring(lua, 1) : "unknown error");
   lua_pushfstring(lua, "%s script: %s, on %s:%d.", lua_tostring(lua, -1),
                   lua_tostring(lua, lua_upvalueindex(1)), chunk_name, line);

@@ -245,7 +245,7 @@ int guarded_insert(lua_State* lua) {
 int guarded_pcall(lua_State* lua) {
   const int results = call_guarded(lua);
   Budget::of(lua).check(lua);
-  if (lua_toboolean(lua, -results) == 0 && lua_istable(lua, -1) && push_text_field(lua, -1, "err"))
+  if (lua_toboolean(lua, -results) == 0 && lua_istable(lua, -1) && push_field(lua, -1, "err", LUA_TSTRING))
     lua_remove(lua, -2);
   return results;
 }

@@ -25,14 +25,6 @@ std::int64_t truncated(lua_State* lua, int index) {
                                              : std::numeric_limits<std::int64_t>::min();
 }
 
-bool push_field(lua_State* lua, int index, const char* name, int type) {
-  const int table = lua_absindex(lua, index);
-  lua_pushstring(lua, name);
-  if (lua_rawget(lua, table) == type) return true;
-  lua_pop(lua, 1);
-  return false;
-}
-
 /// Prints a number as printf's %g does.
 std::string printed(double number, int digits) {
   std::array<char, 32> text{};
@@ -70,8 +62,8 @@ class ResultWriter {
  private:
   void write_table(int depth) {
     luaL_checkstack(lua_, 8, nullptr);
-    const bool is_error = push_text_field(lua_, -1, "err");
-    if (is_error || push_text_field(lua_, -1, "ok")) {
+    const bool is_error = push_field(lua_, -1, "err", LUA_TSTRING);
+    if (is_error || push_field(lua_, -1, "ok", LUA_TSTRING)) {
       is_error ? reply_.error(checked_text(lua_, -1)) : reply_.status(checked_text(lua_, -1));
       return lua_pop(lua_, 1);
     }
@@ -131,8 +123,12 @@ void truncate_arguments(lua_State* lua, int first, int last) {
   }
 }
 
-bool push_text_field(lua_State* lua, int index, const char* name) {
-  return push_field(lua, index, name, LUA_TSTRING);
+bool push_field(lua_State* lua, int index, const char* name, int type) {
+  const int table = lua_absindex(lua, index);
+  lua_pushstring(lua, name);
+  if (lua_rawget(lua, table) == type) return true;
+  lua_pop(lua, 1);
+  return false;
 }
 
 void push_tagged(lua_State* lua, const char* tag, std::string_view text) {

@@ -18,8 +18,8 @@ std::string_view checked_text(lua_State* lua, int index);
 /// Cuts off the fractions of those arguments that are numbers, as Lua 5.1 does where it needs an integer.
 void truncate_arguments(lua_State* lua, int first, int last);
 
-/// Pushes a field of the table at `index` if that field is a string, without metamethods.
-[[nodiscard]] bool push_text_field(lua_State* lua, int index, const char* name);
+/// Pushes a field of the table at `index` if that field has the Lua type `type`, without metamethods.
+[[nodiscard]] bool push_field(lua_State* lua, int index, const char* name, int type);
 
 /// Pushes a table such as {err = text}.
 void push_tagged(lua_State* lua, const char* tag, std::string_view text);
