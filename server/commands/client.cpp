@@ -47,26 +47,22 @@ std::string describe_client(const Services& server, const Caller& caller) {
 /// CLIENT LIST [TYPE type | ID id...]
 void client_list(Call& call) {
   const Arguments words = call.arguments;
-  std::string lines;
-  if (words.size() > 3 && is_word(words[2], "id")) {
-    std::vector<ClientId> ids;
-    for (const std::string_view word : words.subspan(3))
-      ids.push_back(static_cast<ClientId>(checked_integer(word, "ERR Invalid client ID")));
-    std::ranges::sort(ids);
-    for (const Caller* caller : call.server.clients.callers())
-      if (std::ranges::binary_search(ids, caller->client.id) && is_connected(*caller))
-        lines += describe_client(call.server, *caller);
-    return call.reply.text(lines);
-  }
-  if (words.size() != 2 && !(words.size() == 4 && is_word(words[2], "type")))
-    throw CommandError{syntax_error};
-  const std::string kind = words.size() == 4 ? to_lower(words[3]) : "";
-  if (words.size() == 2 || kind == "normal" || kind == "pubsub") {
-    for (const Caller* caller : call.server.clients.callers())
-      if (is_connected(*caller) && (kind.empty() || caller->client.is_subscribed() == (kind == "pubsub")))
-        lines += describe_client(call.server, *caller);
-  } else if (kind != "master" && kind != "replica" && kind != "slave") {
+  const bool has_ids = words.size() > 3 && is_word(words[2], "id");
+  const bool has_type = words.size() == 4 && is_word(words[2], "type");
+  if (words.size() != 2 && !has_ids && !has_type) throw CommandError{syntax_error};
+  std::vector<ClientId> ids;
+  for (const std::string_view word : has_ids ? words.subspan(3) : Arguments{})
+    ids.push_back(static_cast<ClientId>(checked_integer(word, "ERR Invalid client ID")));
+  std::ranges::sort(ids);
+  const std::string kind = has_type ? to_lower(words[3]) : "";
+  if (has_type && kind != "normal" && kind != "pubsub" && kind != "master" && kind != "replica" &&
+      kind != "slave")
     throw CommandError{"ERR Unknown client type '" + excerpt(words[3]) + "'"};
+  std::string lines;
+  for (const Caller* caller : call.server.clients.callers()) {
+    if (has_ids && !std::ranges::binary_search(ids, caller->client.id)) continue;
+    if (has_type && kind != (caller->client.is_subscribed() ? "pubsub" : "normal")) continue;
+    if (is_connected(*caller)) lines += describe_client(call.server, *caller);
   }
   call.reply.text(lines);
 }
