@@ -147,12 +147,9 @@ int run_program(int argc, char** argv) {
     check_credential_files(invocation->settings.cache);
     std::puts("The configuration is valid.");
     return 0;
-  } catch (const std::invalid_argument& problem) {
-    log(LogLevel::error, without_credentials(in_terms_of_settings(problem.what())));
-    return exit_bad_settings;
   } catch (const std::exception& problem) {
     log(LogLevel::error, without_credentials(in_terms_of_settings(problem.what())));
-    return exit_failure;
+    return dynamic_cast<const std::invalid_argument*>(&problem) != nullptr ? exit_bad_settings : exit_failure;
   }
 }
 
