@@ -16,7 +16,6 @@ MemberEngine::MemberEngine(EngineOptions options, crdt::Store& store, Now now)
                      replication_.spare_keeper.schedule();
                      timers_.now(Timer::fetches);  // A fetch may be waiting for the value.
                    }},
-      leases_{*state_, replication_.replica, cluster_, replication_.transfers, replication_.sender},
       fetcher_{*state_,
                replication_.replica,
                cluster_,

@@ -105,7 +105,7 @@ class MemberEngine final : public Engine, Component {
   ClusterState cluster_;
   ClearLog& clear_log_ = state_->clear_log;
   Replication replication_;
-  Leases leases_;
+  Leases leases_{*state_, replication_.replica, cluster_, replication_.transfers, replication_.sender};
   Fetcher fetcher_;
   FetchServer fetch_server_{*state_, replication_.replica, cluster_.ownership, replication_.transfers,
                             fetcher_};

@@ -13,39 +13,29 @@
 
 namespace geolru::gossip {
 
-struct ClusterState {
-  ClusterState(Context& context, Now now, ClusterView& view)
-      : dialer{context.options.seeds, context.random.next()},
-        membership{view.membership},
-        watermarks{view.watermarks},
-        peers{view.peers},
-        absences{view.absences},
-        stalls{context, watermarks, membership},
+struct ClusterState : private Component {
+  ClusterState(Context& context, Now now, ClusterView& its_view)
+      : Component{context},
+        view{its_view},
         lifecycle{context, now},
-        clock_watch{context},
-        impairments{context, view, dialer, clock_watch, lifecycle},
-        origin_evictor{context, view},
-        ownership{context, membership},
-        topology{context, now, view, clock_watch},
-        roster{context, view, dialer, clock_watch},
-        inflow{context, watermarks, membership},
-        freshness{view.freshness} {}
+        topology{context, now, view, clock_watch} {}
 
-  Dialer dialer;
-  Membership& membership;
-  Watermarks& watermarks;
-  const Peers& peers;
-  Absences& absences;
-  Stalls stalls;
+  ClusterView& view;
+  Dialer dialer{options_.seeds, random_.next()};
+  Membership& membership = view.membership;
+  Watermarks& watermarks = view.watermarks;
+  const Peers& peers = view.peers;
+  Absences& absences = view.absences;
+  Stalls stalls{context_, watermarks, membership};
   Lifecycle lifecycle;
-  ClockWatch clock_watch;
-  Impairments impairments;
-  OriginEvictor origin_evictor;
-  Ownership ownership;
+  ClockWatch clock_watch{context_};
+  Impairments impairments{context_, view, dialer, clock_watch, lifecycle};
+  OriginEvictor origin_evictor{context_, view};
+  Ownership ownership{context_, membership};
   Topology topology;
-  Roster roster;
-  Inflow inflow;
-  Freshness& freshness;
+  Roster roster{context_, view, dialer, clock_watch};
+  Inflow inflow{context_, watermarks, membership};
+  Freshness& freshness = view.freshness;
 };
 
 }  // namespace geolru::gossip

@@ -20,12 +20,7 @@ class Impairments : Component {
 
   Impairments(Context& context, const ClusterView& view, const Dialer& dialer, const ClockWatch& clock_watch,
               const Lifecycle& lifecycle)
-      : Component{context},
-        view_{view},
-        dialer_{dialer},
-        clock_watch_{clock_watch},
-        lifecycle_{lifecycle},
-        arrears_{context, view.watermarks} {}
+      : Component{context}, view_{view}, dialer_{dialer}, clock_watch_{clock_watch}, lifecycle_{lifecycle} {}
 
   /// `has_copy` says whether a catch-up has completed since the store was last emptied.
   void on_round(Now now, bool has_copy);
@@ -50,7 +45,7 @@ class Impairments : Component {
   const Dialer& dialer_;
   const ClockWatch& clock_watch_;
   const Lifecycle& lifecycle_;
-  Arrears arrears_;
+  Arrears arrears_{context_, view_.watermarks};
   // Set while the emptied store awaits its copy. Until this time, the node is expected to link again.
   std::optional<SteadyMs> relinks_by_;
   bool misses_neighbour_ = false, was_aside_ = false;

@@ -15,11 +15,7 @@ namespace geolru::gossip {
 class Roster : Component {
  public:
   Roster(Context& context, ClusterView& view, Dialer& dialer, const ClockWatch& clock_watch)
-      : Component{context},
-        view_{view},
-        dialer_{dialer},
-        clock_watch_{clock_watch},
-        own_host_{links_, view.membership} {}
+      : Component{context}, view_{view}, dialer_{dialer}, clock_watch_{clock_watch} {}
 
   void new_incarnation(Now now);
   [[nodiscard]] WallMs began() const { return began_; }
@@ -55,7 +51,7 @@ class Roster : Component {
   ClusterView& view_;
   Dialer& dialer_;
   const ClockWatch& clock_watch_;
-  OwnHost own_host_;
+  OwnHost own_host_{links_, view_.membership};
   WallMs began_{};
   bool has_met_other_host_ = false;  // A link has been established over an address other than loopback.
   SteadyMs self_written_at_{}, self_due_at_{};

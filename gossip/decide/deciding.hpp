@@ -15,14 +15,8 @@ class Deciding : Component {
       : Component{context},
         cluster_{cluster},
         replication_{replication},
-        sessions_{sessions},
-        election_{context, cluster},
-        admission_{context, cluster, election_},
-        confirmations_{context, election_, cluster.lifecycle},
-        waiters_{context, cluster, replication, confirmations_},
-        decider_{context, replication.replica, replication.transfers, fetcher, election_, waiters_},
-        calls_{context,  replication.replica, replication.sender, fetcher, election_, decider_,
-               waiters_, cluster.lifecycle} {}
+        fetcher_{fetcher},
+        sessions_{sessions} {}
 
   /// See the methods of the same names in engine.hpp.
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
@@ -56,13 +50,15 @@ class Deciding : Component {
 
   ClusterState& cluster_;
   Replication& replication_;
+  Fetcher& fetcher_;
   Sessions& sessions_;
-  Election election_;
-  Admission admission_;
-  Confirmations confirmations_;
-  Waiters waiters_;
-  Decider decider_;
-  Calls calls_;
+  Election election_{context_, cluster_};
+  Admission admission_{context_, cluster_, election_};
+  Confirmations confirmations_{context_, election_, cluster_.lifecycle};
+  Waiters waiters_{context_, cluster_, replication_, confirmations_};
+  Decider decider_{context_, replication_.replica, replication_.transfers, fetcher_, election_, waiters_};
+  Calls calls_{context_, replication_.replica, replication_.sender, fetcher_, election_, decider_,
+               waiters_, cluster_.lifecycle};
 };
 
 }  // namespace geolru::gossip

@@ -44,9 +44,7 @@ class Fetcher : Component {
         transfers_{transfers},
         on_region_searched_{std::move(on_region_searched)},
         sources_{context, replica, cluster, sender},
-        cluster_{cluster},
-        probes_{context, policy_, sources_},
-        joining_{context, replica, cluster, sources_} {}
+        cluster_{cluster} {}
 
   /// See Engine::fetch().
   void fetch(Now now, std::span<const FetchRequest> requests);
@@ -183,8 +181,8 @@ class Fetcher : Component {
   ReachPolicy policy_;
   Sources sources_;
   const ClusterState& cluster_;
-  Probes probes_;
-  JoiningWaits joining_;
+  Probes probes_{context_, policy_, sources_};
+  JoiningWaits joining_{context_, replica_, cluster_, sources_};
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.
   std::map<crdt::KeyHash, Denials> denials_;    // Invariant: at most limits::fetches_max.
   std::vector<FetchEnded> ended_for_calls_;

@@ -31,25 +31,18 @@ class Component {
   Component& operator=(const Component&) = delete;
 
  protected:
-  explicit Component(Context& context)
-      : options_{context.options},
-        store_{context.store},
-        random_{context.random},
-        stats_{context.stats},
-        timers_{context.timers},
-        links_{context.links},
-        outbox_{context.outbox},
-        barrier_{context.barrier} {}
+  explicit Component(Context& context) : context_{context} {}
   ~Component() = default;
 
-  const EngineOptions& options_;
-  crdt::EngineStore& store_;
-  Random& random_;
-  EngineStats& stats_;
-  Timers& timers_;
-  Links& links_;
-  Outbox& outbox_;
-  Barrier& barrier_;
+  Context& context_;  ///< For the construction of nested components.
+  const EngineOptions& options_ = context_.options;
+  crdt::EngineStore& store_ = context_.store;
+  Random& random_ = context_.random;
+  EngineStats& stats_ = context_.stats;
+  Timers& timers_ = context_.timers;
+  Links& links_ = context_.links;
+  Outbox& outbox_ = context_.outbox;
+  Barrier& barrier_ = context_.barrier;
 };
 
 }  // namespace geolru::gossip

@@ -20,8 +20,7 @@ class Replica : Component {
       : Component{context},
         watermarks_{watermarks},
         origin_evictor_{origin_evictor},
-        clock_watch_{clock_watch},
-        completeness_{context} {
+        clock_watch_{clock_watch} {
     for (const Origin origin : store_.origins_held()) recent_writers_.insert(origin);
     recent_writers_.insert(store_.self());
   }
@@ -157,7 +156,7 @@ class Replica : Component {
   Watermarks& watermarks_;
   OriginEvictor& origin_evictor_;
   const ClockWatch& clock_watch_;
-  Completeness completeness_;
+  Completeness completeness_{context_};
   Stamps gc_horizons_;  // A cache of the store's GC horizons, as of `gc_horizons_revision_`.
   std::uint64_t gc_horizons_revision_ = ~std::uint64_t{0};
   bool is_cache_whole_ = false;  // False if `gc_horizons_` needs a rebuild, not an incremental update.

@@ -13,39 +13,32 @@
 
 namespace geolru::gossip {
 
-struct Replication {
+struct Replication : private Component {
   /// `on_transfer_over` is called with the key of each large value whose transfer has completed or failed.
-  Replication(Context& context, Now now, ClusterState& cluster,
+  Replication(Context& context, Now now, ClusterState& its_cluster,
               std::function<void(crdt::KeyHash)> on_transfer_over)
-      : replica{context, cluster.watermarks, cluster.origin_evictor, cluster.clock_watch},
+      : Component{context},
+        cluster{its_cluster},
         restoration{context, now, cluster},
-        digests{context, cluster, replica, restoration},
         transfers{context, replica, std::move(on_transfer_over)},
-        sender{context, cluster, digests, replica, transfers, restoration},
         backlog{context, now, cluster, digests, sender},
-        catch_up_client{context, digests, replica, cluster, sender, restoration},
-        invitations{context, cluster, digests, catch_up_client},
-        receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},
-        auditor{context, now, digests, replica, cluster, catch_up_client, invitations, transfers},
-        handover_sender{context, replica, cluster.ownership},
-        handover_receiver{context, cluster, replica, catch_up_client, transfers},
-        spare_sender{context, replica, cluster.ownership},
-        spare_keeper{context, replica, transfers} {}
+        auditor{context, now, digests, replica, cluster, catch_up_client, invitations, transfers} {}
 
-  Replica replica;
+  ClusterState& cluster;
+  Replica replica{context_, cluster.watermarks, cluster.origin_evictor, cluster.clock_watch};
   Restoration restoration;
-  Digests digests;
+  Digests digests{context_, cluster, replica, restoration};
   Transfers transfers;
-  Sender sender;
+  Sender sender{context_, cluster, digests, replica, transfers, restoration};
   Backlog backlog;
-  CatchUpClient catch_up_client;
-  Invitations invitations;
-  Receiver receiver;
+  CatchUpClient catch_up_client{context_, digests, replica, cluster, sender, restoration};
+  Invitations invitations{context_, cluster, digests, catch_up_client};
+  Receiver receiver{context_, cluster, replica, digests, sender, catch_up_client, transfers};
   Auditor auditor;
-  HandoverSender handover_sender;
-  HandoverReceiver handover_receiver;
-  SpareSender spare_sender;
-  SpareKeeper spare_keeper;
+  HandoverSender handover_sender{context_, replica, cluster.ownership};
+  HandoverReceiver handover_receiver{context_, cluster, replica, catch_up_client, transfers};
+  SpareSender spare_sender{context_, replica, cluster.ownership};
+  SpareKeeper spare_keeper{context_, replica, transfers};
 };
 
 }  // namespace geolru::gossip

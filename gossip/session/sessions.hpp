@@ -33,9 +33,7 @@ class Sessions : Component {
         leases_{leases},
         fetcher_{fetcher},
         fetch_server_{fetch_server},
-        connector_{context, now, cluster},
-        departure_{context, cluster},
-        health_{context, cluster} {}
+        connector_{context, now, cluster} {}
 
   // Handlers of network events. See the methods of the same names in engine.hpp.
   void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
@@ -103,8 +101,8 @@ class Sessions : Component {
   Fetcher& fetcher_;
   FetchServer& fetch_server_;
   Connector connector_;
-  Departure departure_;
-  HealthMonitor health_;
+  Departure departure_{context_, cluster_};
+  HealthMonitor health_{context_, cluster_};
   bool ever_linked_ = false;
 };
 

@@ -26,9 +26,7 @@ class CatchUpClient : Component {
         replica_{replica},
         cluster_{cluster},
         sender_{sender},
-        restoration_{restoration},
-        turns_{context, digests, first_copy_},
-        resync_{context, replica} {}
+        restoration_{restoration} {}
 
   void schedule_requests() { is_due_ = true; }
   /// Sends the requests for catch-ups and resyncs that are allowed now, if schedule_requests() was called.
@@ -129,8 +127,8 @@ class CatchUpClient : Component {
   Sender& sender_;
   Restoration& restoration_;
   FirstCopy first_copy_{options_.restart.restored.has_value()};
-  CatchUpTurns turns_;
-  Resync resync_;
+  CatchUpTurns turns_{context_, digests_, first_copy_};
+  Resync resync_{context_, replica_};
   bool is_due_ = false;
   std::map<Origin, CatchUp> cut_off_;  // Catch-ups that lost their link and can resume, by sender.
   PerLink<CatchUpRequest> requests_{links_};

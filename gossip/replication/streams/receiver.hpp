@@ -35,7 +35,6 @@ class Receiver : Component {
         digests_{digests},
         sender_{sender},
         catch_up_client_{catch_up_client},
-        resync_{catch_up_client.resync()},
         transfers_{transfers} {}
 
   [[nodiscard]] Verdict on_digest(Now now, Link& link, const Digest& digest);
@@ -77,7 +76,7 @@ class Receiver : Component {
   Digests& digests_;
   Sender& sender_;
   CatchUpClient& catch_up_client_;
-  Resync& resync_;
+  Resync& resync_ = catch_up_client_.resync();
   Transfers& transfers_;
   std::deque<Refusal> refusals_;  // Oldest first. Invariant: one per key, and at most limits::refusals_max.
   std::uint64_t heartbeats_ = 0;

@@ -29,10 +29,8 @@ class Sender : Component {
         cluster_{cluster},
         digests_{digests},
         replica_{replica},
-        watermarks_{cluster.watermarks},
         transfers_{transfers},
-        restoration_{restoration},
-        proxy_{context, cluster} {}
+        restoration_{restoration} {}
 
   // -- Changes ---------------------------------------------------------------------------------------
 
@@ -195,10 +193,10 @@ class Sender : Component {
   ClusterState& cluster_;
   Digests& digests_;
   Replica& replica_;
-  Watermarks& watermarks_;
+  Watermarks& watermarks_ = cluster_.watermarks;
   const Transfers& transfers_;
   const Restoration& restoration_;
-  ProxyReplays proxy_;
+  ProxyReplays proxy_{context_, cluster_};
   std::map<Hlc, crdt::KeyHash> large_;
   Round round_;
   std::vector<Batch> batches_;        // Encoded during the current pump_all(), for reuse by other links.
