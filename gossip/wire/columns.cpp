@@ -17,8 +17,8 @@ std::uint8_t flags(const crdt::Outgoing& record) {
 
 void fill_times(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes,
                 schema::Records::Builder to, bool is_packed) {
-  Of<std::uint64_t> stamps{to.initStamps(static_cast<unsigned>(sizes.count))};
-  Of<std::uint32_t> ttls{to.initTtlsMs(sizes.ttl.entries(sizes.count))};
+  ColumnWriter stamps{to.initStamps(static_cast<unsigned>(sizes.count))};
+  ColumnWriter ttls{to.initTtlsMs(sizes.ttl.entries(sizes.count))};
   for (const crdt::Outgoing& record : records) {
     stamps.add(record.meta.stamp.hlc.raw);
     ttls.add(record.meta.ttl_ms);
@@ -38,11 +38,11 @@ void fill_times(const std::vector<crdt::Outgoing>& records, const RecordSizes& s
 
 void fill_origins(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes,
                   schema::Records::Builder to) {
-  Of<std::uint64_t> origins{to.initOrigins(static_cast<unsigned>(sizes.origins.size()))};
+  ColumnWriter origins{to.initOrigins(static_cast<unsigned>(sizes.origins.size()))};
   for (const Origin origin : sizes.origins) origins.add(to_wire(origin));
   if (sizes.one_origin()) return;
 
-  Of<std::uint16_t> indexes{to.initOriginIndexes(static_cast<unsigned>(sizes.count))};
+  ColumnWriter indexes{to.initOriginIndexes(static_cast<unsigned>(sizes.count))};
   auto listed = sizes.origins.begin();
   for (const crdt::Outgoing& record : records) {
     const Origin origin = record.meta.stamp.origin;
@@ -53,17 +53,17 @@ void fill_origins(const std::vector<crdt::Outgoing>& records, const RecordSizes&
 
 void fill_content(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes,
                   schema::Records::Builder to, std::optional<kj::byte*> outside) {
-  Of<std::uint8_t> flag{to.initFlags(sizes.flag.entries(sizes.count))};
+  ColumnWriter flag{to.initFlags(sizes.flag.entries(sizes.count))};
   // A packed message omits its empty columns. `get` returns an empty list for those, and allocates nothing.
   const auto omits = [&](std::size_t entries) { return outside && entries == 0; };
   const auto stubs = static_cast<unsigned>(sizes.count - sizes.values);
   auto hashes = omits(stubs) ? to.getHashes() : to.initHashes(stubs);
-  Of<std::uint16_t> key_sizes{omits(sizes.values) ? to.getKeySizes()
-                                                  : to.initKeySizes(sizes.key_size.entries(sizes.values))};
-  Of<std::uint32_t> value_sizes{
-      omits(sizes.values) ? to.getValueSizes() : to.initValueSizes(sizes.value_size.entries(sizes.values))};
-  Of<std::uint32_t> large_sizes{
-      omits(sizes.large) ? to.getLargeSizes() : to.initLargeSizes(sizes.large_size.entries(sizes.large))};
+  ColumnWriter key_sizes{omits(sizes.values) ? to.getKeySizes()
+                                             : to.initKeySizes(sizes.key_size.entries(sizes.values))};
+  ColumnWriter value_sizes{omits(sizes.values) ? to.getValueSizes()
+                                               : to.initValueSizes(sizes.value_size.entries(sizes.values))};
+  ColumnWriter large_sizes{omits(sizes.large) ? to.getLargeSizes()
+                                              : to.initLargeSizes(sizes.large_size.entries(sizes.large))};
   kj::byte* bytes = outside ? *outside : to.initBytes(static_cast<unsigned>(sizes.bytes)).begin();
   unsigned hash = 0;
   for (const crdt::Outgoing& record : records) {

@@ -26,23 +26,20 @@ constexpr std::size_t list_words(std::size_t count) {
 constexpr std::uint64_t to_wire(Origin origin) { return static_cast<std::uint64_t>(origin); }
 
 /// Fills a list in order. A one-entry list stands for a column of equal values, so add() stays on that entry.
-template <typename List>
+template <typename Builder>
 class ColumnWriter {
  public:
-  explicit ColumnWriter(typename List::Builder list) : list_{list}, step_{list.size() > 1 ? 1u : 0u} {}
+  explicit ColumnWriter(Builder list) : list_{list}, step_{list.size() > 1 ? 1u : 0u} {}
   void add(auto value) {
     list_.set(at_, static_cast<decltype(list_[0])>(value));
     at_ += step_;
   }
 
  private:
-  typename List::Builder list_;
+  Builder list_;
   unsigned at_ = 0;
   unsigned step_;
 };
-
-template <typename Element>
-using Of = ColumnWriter<capnp::List<Element>>;
 
 /// Tracks whether all values of a column are equal, in which case the column is sent as one entry.
 template <typename Value>

@@ -161,7 +161,7 @@ std::uint64_t wall_ms(WallMs wall) {
 /// Fills a list with one number for each entry of `from`, which the projection `number` selects.
 template <typename List, typename Number = std::identity>
 void fill_numbers(List to, const auto& from, Number number = {}) {
-  ColumnWriter<typename List::Builds> column{to};
+  ColumnWriter column{to};
   for (const auto& entry : from) column.add(std::invoke(number, entry));
 }
 
