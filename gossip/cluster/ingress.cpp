@@ -46,8 +46,7 @@ void Ingresses::failed(Origin member, SteadyMs now) {
   if (const auto it = trials_.find(member); it != trials_.end()) it->second.skipped_until = now + failed_rest;
 }
 
-void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut,
-                       const std::function<Standing(Origin)>& standing) {
+void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut, const StandingOf& standing) {
   std::set<Origin> chosen;
   for (auto& [region, ranked] : ranking_) {
     if (cut.contains(region)) continue;
@@ -62,8 +61,7 @@ void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut,
 
 /// Returns the chosen member that reads and began to do so first, since it has the most of a backlog. If none
 /// reads, returns a member that waits, if any.
-Origin Ingresses::senior_reader(SteadyMs now, const std::vector<Origin>& ranked,
-                                const std::function<Standing(Origin)>& standing) {
+Origin Ingresses::senior_reader(SteadyMs now, const std::vector<Origin>& ranked, const StandingOf& standing) {
   Origin senior = Origin::none, waiting = Origin::none;
   for (const Origin member : ranked) {
     const auto it = trials_.find(member);
@@ -87,8 +85,7 @@ bool Ingresses::may_demote(SteadyMs now, Origin relay) const {
 }
 
 /// Chooses a successor for the relay, which takes over as soon as it reads.
-void Ingresses::demote(SteadyMs now, Origin relay, std::vector<Origin>& ranked,
-                       const std::function<Standing(Origin)>& standing) {
+void Ingresses::demote(SteadyMs now, Origin relay, std::vector<Origin>& ranked, const StandingOf& standing) {
   const auto successor = std::ranges::find_if(
       ranked, [&](Origin member) { return member != relay && standing(member) != Standing::gone; });
   if (successor == ranked.end()) return;
@@ -102,7 +99,7 @@ void Ingresses::demote(SteadyMs now, Origin relay, std::vector<Origin>& ranked,
 }
 
 void Ingresses::choose(SteadyMs now, const std::vector<Origin>& ranked, Origin senior,
-                       const std::function<Standing(Origin)>& standing, std::set<Origin>& chosen) {
+                       const StandingOf& standing, std::set<Origin>& chosen) {
   // Members that seem dead are normally skipped. If all seem dead, as in a partition, they are tried anyway.
   const bool are_all_gone =
       std::ranges::all_of(ranked, [&](Origin member) { return standing(member) == Standing::gone; });

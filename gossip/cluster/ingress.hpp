@@ -24,6 +24,7 @@ enum class Standing : std::uint8_t {
   behind,   ///< The member is reading a backlog.
   sound,    ///< The member acknowledges this node's writes in time.
 };
+using StandingOf = std::function<Standing(Origin)>;
 
 class Ingresses {
  public:
@@ -40,8 +41,7 @@ class Ingresses {
   ///
   /// A new relay is sent the backlog again. So a backlog has one relay, which stays for as long as it reads. A
   /// relay that is losing ground may have a thin link of its own, so it moves to the end of the ranking.
-  void choose(SteadyMs now, const std::set<std::string>& cut,
-              const std::function<Standing(Origin)>& standing);
+  void choose(SteadyMs now, const std::set<std::string>& cut, const StandingOf& standing);
 
   [[nodiscard]] bool is_chosen(Origin member) const;
   [[nodiscard]] std::vector<Origin> chosen() const;
@@ -65,12 +65,11 @@ class Ingresses {
     std::optional<SteadyMs> reads_since;  // When the chosen member first read on its present link.
   };
   [[nodiscard]] Origin senior_reader(SteadyMs now, const std::vector<Origin>& ranked,
-                                     const std::function<Standing(Origin)>& standing);
+                                     const StandingOf& standing);
   [[nodiscard]] bool may_demote(SteadyMs now, Origin relay) const;
-  void demote(SteadyMs now, Origin relay, std::vector<Origin>& ranked,
-              const std::function<Standing(Origin)>& standing);
-  void choose(SteadyMs now, const std::vector<Origin>& ranked, Origin senior,
-              const std::function<Standing(Origin)>& standing, std::set<Origin>& chosen);
+  void demote(SteadyMs now, Origin relay, std::vector<Origin>& ranked, const StandingOf& standing);
+  void choose(SteadyMs now, const std::vector<Origin>& ranked, Origin senior, const StandingOf& standing,
+              std::set<Origin>& chosen);
 
   std::map<std::string, std::vector<Origin>> ranking_;  // Each region's candidates, best first; never empty.
   std::uint64_t ranked_hash_ = 0;
