@@ -65,9 +65,8 @@ class WallTime {
     SteadyMs since{};
   };
 
-  void move(Ms by) { offset_.store((offset() + by).count(), std::memory_order_relaxed); }
+  void move(Ms by) { set_offset(offset() + by); }
   [[nodiscard]] ClockStep::Fate fate_of(SteadyMs now, Ms ahead, const PeerMedian& peers) const;
-  [[nodiscard]] std::optional<ClockStep> report(SteadyMs now, const ClockStep& step);
 
   const Follows follows_;
   const Ms tolerance_;
