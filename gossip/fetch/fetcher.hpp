@@ -133,10 +133,9 @@ class Fetcher : Component {
     bool is_for_peer = false;     // search_region() wants the value.
 
     [[nodiscard]] Attempt* find(LinkId link) {
-      for (Attempt& attempt : attempts) {
-        if (attempt.source.link == link) return &attempt;
-      }
-      return nullptr;
+      const auto found =
+          std::ranges::find(attempts, link, [](const Attempt& each) { return each.source.link; });
+      return found == attempts.end() ? nullptr : &*found;
     }
     [[nodiscard]] bool is_awaited() const { return !std::ranges::all_of(attempts, &Attempt::answered); }
   };

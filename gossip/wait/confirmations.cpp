@@ -61,16 +61,10 @@ Words Confirmations::cause_of_delays(const Link& link) const {
 void Confirmations::add_to(Health& health, Now now) const {
   for (const auto& [origin, link] : links_.established()) {
     if (!lateness_[*link].delays.are_frequent(now.steady)) continue;
-    const Words text{"the neighbour ",
-                     Quoted{link->peer().name},
-                     " has delayed confirmed writes by ",
-                     (rounds_when_late - 1) * confirmation_retry,
-                     " or more, at least ",
-                     Delays::times,
-                     " times within ",
-                     Delays::period,
-                     cause_of_delays(*link)};
-    return health.problems.push_back({.code = "neighbour_slow", .text = text.text()});
+    return add_problem(health.problems, "neighbour_slow", "the neighbour ", Quoted{link->peer().name},
+                       " has delayed confirmed writes by ", (rounds_when_late - 1) * confirmation_retry,
+                       " or more, at least ", Delays::times, " times within ", Delays::period,
+                       cause_of_delays(*link));
   }
 }
 

@@ -23,8 +23,7 @@ constexpr Ms drain_notice_wait{50};
 /// With more affected members than this, ranking all members for every key is cheaper than testing each.
 constexpr std::size_t affected_members_max = 4;
 
-template <typename Range, typename Value>
-bool includes_value(const Range& range, const Value& value) {
+bool includes_value(const auto& range, const auto& value) {
   return std::ranges::find(range, value) != range.end();
 }
 

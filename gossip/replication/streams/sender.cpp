@@ -132,8 +132,7 @@ void Sender::pump_all(Now now) {
     heads_[shard] = store_.head(shard, (dirty >> shard & 1) != 0);
   const std::uint64_t changes = std::accumulate(heads_.begin(), heads_.end(), std::uint64_t{0});
   changes_found_ = changes - std::exchange(pumped_changes_, changes);
-  if (changes_found_ == 0 && !std::exchange(pump_due_, false)) return;
-  pump_due_ = false;
+  if (!std::exchange(pump_due_, false) && changes_found_ == 0) return;
   pumps_all_ = true;
   for (Link& link : links_) pump(now, link);
   pumps_all_ = false;

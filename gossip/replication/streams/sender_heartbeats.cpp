@@ -97,8 +97,7 @@ Hlc Sender::unsafe_beyond(const Link& link, Hlc own) {
 
 void Sender::on_report(Now now, Link& link) {
   narrow_scan(link);
-  if (!heartbeats_[link].report_requested_at) return;
-  heartbeats_[link].report_requested_at.reset();
+  if (!std::exchange(heartbeats_[link].report_requested_at, std::nullopt)) return;
   const bool is_behind = !unsafe_beyond(link, watermarks_.of(store_.self())).is_zero();
   if (link.streams.out() == Link::Out::live && is_behind) stop_stream(now, link);
   if (may_act_as_proxy(link)) proxy_.on_report(now, link);

@@ -327,11 +327,10 @@ void Transfers::drop(Map::iterator it) {
 
 void Transfers::forget(const Link& gone) {
   pins_.forget(gone.id);
-  for (auto it = transfers_.begin(); it != transfers_.end();) {
-    const auto next = std::next(it);
+  for (auto each = transfers_.begin(); each != transfers_.end();) {
+    const auto it = each++;
     std::erase(it->second.lacking, gone.id);
     if (it->second.source == gone.id || it->second.announcer == gone.id) lose_source(it);
-    it = next;
   }
 }
 

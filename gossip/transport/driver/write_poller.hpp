@@ -7,7 +7,6 @@
 #pragma once
 
 #include <chrono>
-#include <cstdint>
 
 #include "gossip/transport/net/handle.hpp"
 #include "gossip/transport/net/socket.hpp"

@@ -102,9 +102,8 @@ void Resolver::serve(const std::shared_ptr<Shared>& shared) {
     resolve_seed(*request);
     lock.lock();
     if (shared->abandoned) break;
-    std::list<Answer> answer;
-    answer.splice(answer.end(), shared->running, request);
-    shared->answer(answer);
+    shared->answers.splice(shared->answers.end(), shared->running, request);
+    shared->answered();
   }
   --shared->threads;
 }

@@ -49,13 +49,11 @@ Lookup any_address(std::uint16_t port) {
 FileDescriptor try_listen(const SocketAddress& address, int& error) {
   auto socket = FileDescriptor::open(
       [&] { return ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); });
-  const int on = 1;
-  const int off = 0;
-  const auto set = [&socket](int level, int option, const int& value) {
+  const auto set = [&socket](int level, int option, int value) {
     return ::setsockopt(socket.get(), level, option, &value, sizeof value) == 0;
   };
-  const bool listens = socket && set(SOL_SOCKET, SO_REUSEADDR, on) &&
-                       (address.storage.ss_family != AF_INET6 || set(IPPROTO_IPV6, IPV6_V6ONLY, off)) &&
+  const bool listens = socket && set(SOL_SOCKET, SO_REUSEADDR, 1) &&
+                       (address.storage.ss_family != AF_INET6 || set(IPPROTO_IPV6, IPV6_V6ONLY, 0)) &&
                        ::bind(socket.get(), address.get(), address.size) == 0 &&
                        ::listen(socket.get(), SOMAXCONN) == 0;
   error = listens ? 0 : errno;
@@ -137,14 +135,12 @@ FileDescriptor bind_abstract(const std::string& name) {
 
 Address local_address(int socket) {
   SocketAddress local;
-  local.size = sizeof local.storage;
   if (::getsockname(socket, reinterpret_cast<sockaddr*>(&local.storage), &local.size) != 0) return {};
   return to_address(local);
 }
 
 Accepted accept_one(const FileDescriptor& listening) {
   SocketAddress remote;
-  remote.size = sizeof remote.storage;
   FileDescriptor socket = FileDescriptor::open([&] {
     return ::accept4(listening.get(), reinterpret_cast<sockaddr*>(&remote.storage), &remote.size,
                      SOCK_NONBLOCK | SOCK_CLOEXEC);

@@ -44,7 +44,7 @@ class FileDescriptor {
 
 struct SocketAddress {
   sockaddr_storage storage{};
-  socklen_t size = 0;
+  socklen_t size = sizeof storage;
 
   [[nodiscard]] const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
 };

@@ -32,9 +32,7 @@ void require(bool holds, const char* what) {
 template <std::size_t size>
 std::array<unsigned char, size> hkdf(std::string_view secret, std::string_view label,
                                      std::string_view cluster) {
-  std::string info{label};
-  info += '\0';
-  info += cluster;
+  const std::string info = std::string{label} + '\0' + std::string{cluster};
   const auto parameter = [](const char* name, std::string_view bytes) {
     return OSSL_PARAM_construct_octet_string(name, const_cast<char*>(bytes.data()), bytes.size());
   };
