@@ -41,6 +41,7 @@ struct MemberEngine::Dispatch {
   Replication& r;
   Now now;
   Link& link;
+  Waiters& waiters = s.deciding_.waiters();
   Verdict verdict = Ok{};
 
   void operator()(const Hello& hello) const {
@@ -55,7 +56,7 @@ struct MemberEngine::Dispatch {
   void operator()(const ReceivedRepetition&) const {}
   void operator()(const Goodbye& goodbye) const {
     s.deciding_.on_goodbye(link);
-    if (goodbye.leaving) s.deciding_.waiters().on_peer_leaving(now, link);
+    if (goodbye.leaving) waiters.on_peer_leaving(now, link);
     s.sessions_.on_goodbye(now, link, goodbye);
   }
   void operator()(const Members& members) const { s.cluster_.roster.on_members(now, link, members); }
@@ -72,16 +73,12 @@ struct MemberEngine::Dispatch {
     r.receiver.on_heartbeat(now, link, heartbeat);
     if (heartbeat.complete) r.invitations.on_catch_up_ended(now, link);
     r.spare_sender.on_heartbeat(link, heartbeat);
-    s.deciding_.waiters().on_heartbeat(link);
+    waiters.on_heartbeat(link);
   }
   void operator()(const Refused& refused) const { r.sender.on_refused(now, link, refused); }
   void operator()(const Receipt& receipt) const { r.sender.on_receipt(now, link, receipt); }
-  void operator()(const WatermarkRequest& request) const {
-    s.deciding_.waiters().on_message(now, link, request);
-  }
-  void operator()(const Acknowledgements& message) const {
-    s.deciding_.waiters().on_message(now, link, message);
-  }
+  void operator()(const WatermarkRequest& request) const { waiters.on_message(now, link, request); }
+  void operator()(const Acknowledgements& message) const { waiters.on_message(now, link, message); }
   void operator()(const Fetch& fetch) const { s.fetch_server_.on_fetch(now, link, fetch); }
   void operator()(const ReceivedFetched& fetched) const {
     if (fetched.whole) return r.auditor.repair(now, link, fetched.records);
