@@ -28,8 +28,6 @@ class Housekeeper {
     work_changed_.notify_one();
     thread_.join();
   }
-  Housekeeper(const Housekeeper&) = delete;
-  Housekeeper& operator=(const Housekeeper&) = delete;
 
   void add(Entries& entries) {
     const crdt::Lock lock{mutex_};

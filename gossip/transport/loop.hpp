@@ -41,8 +41,6 @@ class Loop final : public Port {
   Loop(LoopOptions options, crdt::Store& store, NodeClock& clock);
   /// Calls close() with a timeout of one second.
   ~Loop();
-  Loop(const Loop&) = delete;
-  Loop& operator=(const Loop&) = delete;
 
   /// Wakes the loop thread to send the store's new writes to peers. Cheap if a wake-up is already pending.
   void wake();

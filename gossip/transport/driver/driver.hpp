@@ -35,8 +35,6 @@ class Driver final : private ConnectionOwner {
   Driver(LoopOptions options, crdt::Store& store, NodeClock& clock);
   /// The destructor must not run while run() is in progress.
   ~Driver();
-  Driver(const Driver&) = delete;
-  Driver& operator=(const Driver&) = delete;
 
   /// Runs the event loop on the calling thread. Returns after leave(), once the node has left the cluster.
   void run();

@@ -26,8 +26,6 @@ class LogThread {
   /// There is no thread if `log` is empty. Throws std::system_error.
   explicit LogThread(Function log, Lifetime lifetime = Lifetime::permanent);
   ~LogThread() { join(); }
-  LogThread(const LogThread&) = delete;
-  LogThread& operator=(const LogThread&) = delete;
 
   /// Queues a line without waiting for the log function. If the queue is full, drops the line and counts it.
   /// After finish(), accepts only a line that `is_late`.

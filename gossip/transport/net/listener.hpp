@@ -23,8 +23,6 @@ class Listener {
   /// Throws std::system_error.
   Listener(uv_loop_t* loop, FileDescriptor socket, Events events);
   ~Listener();
-  Listener(const Listener&) = delete;
-  Listener& operator=(const Listener&) = delete;
 
   void resume(SteadyMs now);
   [[nodiscard]] std::optional<SteadyMs> resume_at() const { return resume_at_; }
