@@ -3,12 +3,6 @@
 #include <algorithm>
 
 namespace geolru::gossip {
-namespace {
-
-/// Maximum number of times that newer writes restart a fetch, so that readers of a busy key do not starve.
-constexpr unsigned restarts_max = 3;
-
-}  // namespace
 
 void Fetcher::fetch(Now now, std::span<const FetchRequest> requests) {
   for (const FetchRequest& request : requests)
@@ -121,6 +115,8 @@ Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching, bool
 /// Returns false if the fetch should end, because the store no longer wants the value. If a newer write has
 /// arrived meanwhile, may restart the fetch for the new version.
 bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
+  // Maximum number of times that newer writes restart a fetch, so that readers of a busy key do not starve.
+  constexpr unsigned restarts_max = 3;
   const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
   // Accepts any version if a full store has dropped the key's stub during the fetch.
   if (wanted == crdt::Version{}) fetching.version = {};

@@ -3,12 +3,6 @@
 #include <algorithm>
 
 namespace geolru::gossip {
-namespace {
-
-/// Columns grow by this many rows. Doubling would waste up to half of the memory on each of many links.
-constexpr std::size_t rows_step = 64;
-
-}  // namespace
 
 std::optional<Origins::Number> Origins::find(Origin origin) const {
   const auto it = std::ranges::lower_bound(numbers_, origin, {}, &std::pair<Origin, Number>::first);
@@ -60,6 +54,8 @@ Hlc StampColumn::find(Origin origin) const {
 }
 
 void StampColumn::learn(const Stamps& updates) {
+  // Columns grow by this many rows. Doubling would waste up to half of the memory on each of many links.
+  constexpr std::size_t rows_step = 64;
   bool is_complete = true;
   const auto take = [&] {
     for (const auto& [origin, to] : updates) {

@@ -4,15 +4,6 @@
 #include <set>
 
 namespace geolru::gossip {
-namespace {
-
-/// Maximum number of pending waits. A wait beyond the limit fails at once. Waits other than write
-/// confirmations already fail at half this number, which reserves room for confirmations.
-constexpr std::size_t waiters_max = std::size_t{1} << 17;
-/// Interval at which a wait that may involve other regions repeats its request for heartbeats.
-constexpr Ms wait_retry{100};
-
-}  // namespace
 
 std::optional<bool> Waiters::begin(Now now, Asker asker, const Wait& wait) {
   const Question question{static_cast<Goal>(wait.goal), wait.write.origin, asker.link, wait.wanted};
@@ -116,6 +107,9 @@ bool Waiters::contains(CallId id) const {
 }
 
 bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
+  // Maximum number of pending waits. A wait beyond the limit fails at once. Waits other than write
+  // confirmations already fail at half this number, which reserves room for confirmations.
+  constexpr std::size_t waiters_max = std::size_t{1} << 17;
   const bool asks_nobody = question.goal == Goal::delegated || question.goal == Goal::noticed;
   const bool confirms = question.goal == Goal::confirmed || question.goal == Goal::copied || asks_nobody;
   if (size_ >= (confirms ? waiters_max : waiters_max / 2)) return false;
@@ -158,6 +152,8 @@ std::optional<bool> Waiters::result_of(Now now, const Question& question, Hlc wr
 }
 
 void Waiters::update(Now now) {
+  // Interval at which a wait that may involve other regions repeats its request for heartbeats.
+  constexpr Ms wait_retry{100};
   const std::uint64_t progress =
       cluster_.watermarks.revision() + replication_.spare_sender.passes() + barrier_.settled();
   const bool has_progressed = std::exchange(progress_, progress) != progress;

@@ -4,15 +4,11 @@
 #include <utility>
 
 namespace geolru::gossip {
-namespace {
-
-/// After an overflow, a member asks for the evicted kept values once the others take less than this percentage of
-/// their room. A higher one would start a walk whenever a few sessions have expired.
-constexpr std::size_t kept_refill_percent = 95;
-
-}  // namespace
 
 void HandoverReceiver::on_round() {
+  // After an overflow, a member asks for the evicted kept values once the others take less than this
+  // percentage of their room. A higher one would start a walk whenever a few sessions have expired.
+  constexpr std::size_t kept_refill_percent = 95;
   is_due_ = true;
   const std::size_t percent = store_.kept_percent();
   if (percent >= limits::kept_full_percent) has_overflowed_ = true;

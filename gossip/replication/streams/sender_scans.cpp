@@ -6,11 +6,6 @@
 #include "gossip/replication/streams/sender.hpp"
 
 namespace geolru::gossip {
-namespace {
-
-constexpr Ms release_poll{10};
-
-}  // namespace
 
 void Sender::abandon_scan(Link& link) {
   if (link.streams.out() != Link::Out::scanning) return;
@@ -134,6 +129,7 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
 /// All scans share one budget of slots per turn of the event loop, and the oldest link uses it first. If all
 /// scans advanced evenly, each would take so long that the ring buffers of changes could overflow meanwhile.
 bool Sender::may_scan(Now now, Link& link) {
+  constexpr Ms release_poll{10};
   // A withheld value would go as a stub, and this node may be the only one that has it.
   if (now.steady - scans_[link].began_at < timing::catch_up_stall && restoration_.may_release_for(link)) {
     timers_.schedule_by(Timer::pump, now.steady + release_poll);

@@ -8,16 +8,6 @@
 
 namespace geolru::gossip::transport {
 
-namespace {
-
-/// No inbound connection gets the process's last descriptors, which serve dials, the snapshot and probes.
-constexpr std::size_t descriptors_for_own_use = 8;
-/// No follower gets these last descriptors. The listener cannot tell a follower from a member, so it accepts the
-/// connection, and the engine turns a follower away after its hello.
-constexpr std::size_t descriptors_closed_to_followers = 64;
-
-}  // namespace
-
 Listener::Listener(uv_loop_t* loop, FileDescriptor socket, Events events)
     : socket_{std::move(socket)},
       events_{std::move(events)},
@@ -41,6 +31,11 @@ void Listener::start() {
 }
 
 void Listener::readable() {
+  // No inbound connection gets the process's last descriptors, which serve dials, the snapshot and probes.
+  constexpr std::size_t descriptors_for_own_use = 8;
+  // No follower gets these last descriptors. The listener cannot tell a follower from a member, so it
+  // accepts the connection, and the engine turns a follower away after its hello.
+  constexpr std::size_t descriptors_closed_to_followers = 64;
   int failures = 0;
   for (int i = 0; i < accepts_per_turn_max; ++i) {
     const std::size_t free = OpenFiles::free_at_most(socket_.get());
