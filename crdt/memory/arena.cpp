@@ -20,8 +20,6 @@ namespace {
 constexpr std::size_t link_bytes = 8;  // of a free block; its first two hold the offset of the next
 constexpr std::size_t prefetched_bytes_max = 1'280;
 constexpr unsigned range_log2_max = 42;
-/// While much memory is unused, a block may lie in a slab of one of this many larger classes.
-constexpr unsigned borrowed_classes = 2;
 
 /// A smaller cache takes its blocks from the heap: a slab for each size would be many times its capacity.
 constexpr std::size_t capacity_in_range_min = 1024 * 1024;
@@ -33,9 +31,11 @@ unsigned range_log2_for(std::size_t capacity) {
   return static_cast<unsigned>(std::bit_width(std::clamp(capacity, least, most) * 4 - 1));
 }
 
-/// Some 64 areas at least, of up to a huge page.
+/// Some 64 areas at least, of up to a huge page. A small cache has more, so that compaction moves fewer full
+/// slabs along with the partly used ones.
 unsigned area_log2_for(std::size_t capacity) {
-  const auto log2 = static_cast<unsigned>(std::bit_width(capacity / 64 | 1)) - 1;
+  const std::size_t areas = capacity < 16 * huge_page_bytes ? 256 : 64;
+  const auto log2 = static_cast<unsigned>(std::bit_width(capacity / areas | 1)) - 1;
   return std::clamp(log2, slab_log2, static_cast<unsigned>(std::bit_width(huge_page_bytes)) - 1);
 }
 
@@ -130,10 +130,11 @@ void* Arena::allocate_in_slab(SizeClass size_class, bool any_stripe) noexcept {
   }
   Stripe& stripe = stripes_[own];
   const Lock lock{stripe.mutex};
-  // A partly used slab of every class would exceed the bound on a small cache's memory.
+  // A partly used slab of every class would exceed the bound on a small cache's memory. So a block may lie in a
+  // class that is up to an eighth larger. No compaction sees that waste.
   if (excess_bytes() > capacity_ / 8 + partial_slabs_bytes + pinned_bytes()) {
-    const unsigned last = std::min(size_class.number() + borrowed_classes, SizeClass::count - 1);
-    for (unsigned larger = size_class.number() + 1; larger <= last; ++larger) {
+    for (unsigned larger = size_class.number() + 1;
+         larger < SizeClass::count && class_sizes[larger] <= size_class.bytes() * 9 / 8; ++larger) {
       if (void* const memory = take_from_partial(stripe, SizeClass{larger})) return memory;
     }
   }

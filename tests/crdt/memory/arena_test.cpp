@@ -302,6 +302,14 @@ TEST_CASE("arena: the only slab of a size class does not move", "[arena]") {
   CHECK(owner.arena().held_bytes() == before);
 }
 
+TEST_CASE("arena: similar sizes share their slabs in a small cache", "[arena]") {
+  Owner owner{mib};
+  for (auto bytes = class_sizes.rbegin(); bytes != class_sizes.rend(); ++bytes) owner.add(*bytes);
+  CHECK(owner.arena().held_bytes() < 3 * mib);
+  CHECK(owner.are_intact());
+  CHECK(owner.arena().is_consistent());
+}
+
 TEST_CASE("arena: where addresses end, the heap goes on", "[arena]") {
   Owner owner{16 * mib};
   for (const std::size_t bytes : {std::size_t{16'000}, std::size_t{200'000}}) {
