@@ -8,8 +8,8 @@ struct Mixed {
   static constexpr std::size_t capacity = 8 << 20;
   static constexpr Origin self{1};
 
-  void set(const std::string& key, std::size_t bytes, Ms ttl = Ms{3'600'000}) {
-    store.set(key, std::string(bytes, 'v'), ttl, at(written));
+  void set(const std::string& key, std::size_t bytes) {
+    store.set(key, std::string(bytes, 'v'), Ms{3'600'000}, at(written));
   }
   void write(std::size_t bytes) { set("new" + std::to_string(++written), bytes); }
   /// Adds small keys that this node would own.
@@ -46,6 +46,18 @@ TEST_CASE_METHOD(Mixed, "cold hand: keys in use stay, whatever the sizes of the 
   CHECK(store.check().empty());
 }
 
+TEST_CASE_METHOD(Mixed, "cold hand: large values among small keys in use still go oldest first",
+                 "[eviction]") {
+  add_hot(8'000, 80);
+  int early = 0;
+  for (int i = 1; i <= 2'000; ++i) {
+    write(15'000);  // About 440 of these fit.
+    if (i % 40 == 0) REQUIRE(missing() == 0);
+    early += i > 300 && !store.ttl("new" + std::to_string(i - 300), at(i));
+  }
+  CHECK(early < 100);
+}
+
 TEST_CASE_METHOD(Mixed, "cold hand: small writes share the search for a large victim", "[eviction]") {
   add_hot(28'000, 8);
   for (int round = 0; round < 8; ++round) {
@@ -57,6 +69,7 @@ TEST_CASE_METHOD(Mixed, "cold hand: small writes share the search for a large vi
     if (i % 3'000 == 0) REQUIRE(missing() == 0);
   }
   CHECK(store.stats().evictions > 0);
+  CHECK(store.stats().evictions <= 8);
   CHECK(missing() == 0);
 }
 
