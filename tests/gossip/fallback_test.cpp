@@ -80,6 +80,31 @@ TEST_CASE_METHOD(Sites, "fallback: a follower stays away from a host that hears 
   CHECK(node.stats().links_opened == 1);
 }
 
+TEST_CASE_METHOD(Sites, "fallback: a dead member does not serve again when its last write arrives",
+                 "[follow]") {
+  const auto lists_eu = [&] {
+    Wires::Stranger& asker = wires.stranger(*us[0]);
+    Hello hello = hello_of(wires, *us[0]);
+    hello.follows = true;
+    wires.say(asker, hello);
+    return std::ranges::any_of(std::get<Members>(decoded(asker.heard.back())).members,
+                               [](const Member& each) { return each.region == "eu" && each.serves; });
+  };
+  CHECK(lists_eu());
+  isolate(us);
+  wires.set(*eu[0], "last", "v");
+  wires.run(1s);
+  isolate(eu);
+  wires.run(5s);
+  wires.heal();
+  isolate(eu);
+  for (int i = 0; i < 40; ++i) {
+    wires.run(500ms);
+    REQUIRE_FALSE(lists_eu());
+  }
+  CHECK(wires.get(*us[0], "last") == "v");
+}
+
 TEST_CASE_METHOD(Sites, "fallback: a follower warns if a typo makes it a guest at home", "[follow]") {
   CHECK(worker({"eu", "us"}, "EU").logged("check its spelling"));
   CHECK_FALSE(worker({"eu", "us"}, "edge").logged("check its spelling"));

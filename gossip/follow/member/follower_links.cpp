@@ -210,6 +210,15 @@ void FollowerLinks::send_notices(Now now) {
   }
 }
 
+/// A repair that brings a dead member's last writes advances its watermark, as if it ran again. The followers
+/// that have not become guests by then would wait, while the others miss their writes.
+bool FollowerLinks::runs_abroad(Now now, Origin member) const {
+  const Silence by_stamp{store_.clock().now(now.wall) - cluster_.watermarks.of(member).ms()};
+  if (is_heard(now, links_.with(member))) return true;
+  return cluster_.peers.is_alive(now, member) &&
+         !std::min(by_stamp, cluster_.inflow.absence_of(now, member)).is_suspect();
+}
+
 /// A member that stands aside lists itself as not serving, but dismisses nobody. So its followers leave if they can.
 void FollowerLinks::list_members(Now now) {
   std::vector<Member> members;
@@ -220,7 +229,7 @@ void FollowerLinks::list_members(Now now) {
         member->serves &&
         (member->region == options_.region
              ? is_heard(now, link) && !link->progress.is_quarantined() && !link->roles.stands_aside()
-             : cluster_.peers.is_alive(now, member->origin));
+             : runs_abroad(now, member->origin));
   }
   members.resize(std::min(members.size(), limits::members_max - 1));
   if (const Member* const own = cluster_.membership.find(store_.self()))

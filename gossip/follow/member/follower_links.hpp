@@ -94,6 +94,7 @@ class FollowerLinks : Component {
   [[nodiscard]] bool is_cut_off(Now now) const;
   void transmit(Now now, Follower& follower, const Message& message);
   void send_notices(Now now);
+  [[nodiscard]] bool runs_abroad(Now now, Origin member) const;
   void list_members(Now now);
   void send_heartbeat(Now now, Follower& follower, FollowerUpdate update);
   void on_tick(Now now);
