@@ -152,6 +152,35 @@ TEST_CASE_METHOD(Sites, "fallback: a guest gives a lagging home 30 s, and again 
   CHECK(place_after(10s, node) == "home");
 }
 
+TEST_CASE_METHOD(Sites, "fallback: a guest that loses its host doubts the misses of a lagging home",
+                 "[follow]") {
+  Node& node = worker({"us"});
+  const auto check = [&](std::string_view key) -> std::string {
+    node.fetched.clear();
+    wires.fetch(node, key, {.patience = 500ms});
+    wires.run(1s);
+    return node.fetched.at(0).found ? "found" : node.fetched.at(0).is_unreachable ? "unknown" : "absent";
+  };
+  isolate(eu);
+  wires.set(*us[0], "abroad", "v");
+  wires.set(*eu[0], "home", "v");
+  wires.erase(*eu[0], "erased");
+  REQUIRE(place_after(15s, node) == "us");
+  wires.heal();
+  isolate({eu[0], eu[1], &node});
+  REQUIRE(place_after(5s, node) == "home");
+  CHECK(check("abroad") == "unknown");
+  CHECK(check("home") == "found");
+  CHECK(check("erased") == "absent");
+  SECTION("until home has caught up") {
+    wires.heal();
+    wires.run(12s);
+    CHECK(check("abroad") == "found");
+  }
+  SECTION("or has made no progress for 30 s") { wires.run(30s); }
+  CHECK(check("never") == "absent");
+}
+
 TEST_CASE_METHOD(Sites, "fallback: a guest leaves a member that has lost its neighbours", "[follow]") {
   const Node& node = worker({"us"}, "edge");
   const std::string first = health(node).member;

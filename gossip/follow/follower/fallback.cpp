@@ -79,7 +79,7 @@ bool Fallback::agrees(const Members& members, const Hello& host) {
 }
 
 bool Fallback::has_caught_up(Now now, const Hello& hello, const FollowerUpdate& first) {
-  constexpr Ms patience{30'000}, progress_min{100};
+  constexpr Ms progress_min{100};
   Ms lag{0};
   for (const Origin host : hosts_)
     lag = std::max(lag, first.now.ms() - crdt::find_stamp(first.watermarks, host).ms());
@@ -89,7 +89,7 @@ bool Fallback::has_caught_up(Now now, const Hello& hello, const FollowerUpdate& 
     region.least_lag = lag;
     region.improved_at = now.steady;
   }
-  return !Silence{lag}.is_quiet() || now.steady - region.improved_at >= patience;
+  return !Silence{lag}.is_quiet() || now.steady - region.improved_at >= timing::guest_patience;
 }
 
 bool Fallback::end_round() {

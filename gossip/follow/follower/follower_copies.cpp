@@ -5,6 +5,22 @@ namespace geolru::gossip {
 FollowerCopies::FollowerCopies(Context& context, Now now, ClusterView& cluster)
     : Component{context}, cluster_{cluster}, wall_offset_{clock_difference(now.wall, now.steady)} {}
 
+void FollowerCopies::on_host_lost(Now now, const std::string& region) {
+  lost_ = LostHost{region, {}, heard_.ms(), {}, now.steady};
+  for (const auto& [origin, member] : cluster_.membership.all()) {
+    if (member.region == region) lost_->members.push_back(origin);
+  }
+}
+
+void FollowerCopies::review_lost_host(Now now) {
+  if (!lost_ || now.steady - lost_->advanced_at >= timing::guest_patience) return lost_.reset();
+  const WallMs before = lost_->copied_until;
+  for (const Origin member : lost_->members)
+    lost_->copied_until = std::max(lost_->copied_until, cluster_.watermarks.of(member).ms());
+  if (lost_->copied_until > before) lost_->advanced_at = now.steady;
+  if (!Silence{lost_->lost_at - lost_->copied_until}.is_quiet()) lost_.reset();
+}
+
 void FollowerCopies::on_attached(Now now, const FollowerUpdate& first) {
   offset_.reset();
   cluster_.watermarks = Watermarks{};
@@ -49,6 +65,7 @@ void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optio
   if (update.watermarks.empty()) return;
   for (const auto& [origin, watermark] : update.watermarks)
     cluster_.watermarks.advance(origin, watermark, now.steady, now.wall - suspect_at(watermark.ms()));
+  review_lost_host(now);
   const WallMs horizon = now.wall - store_.options().retention();
   cluster_.watermarks.forget_before(horizon);
   std::erase_if(seen_, [&](const auto& row) { return row.second.ms() < horizon; });

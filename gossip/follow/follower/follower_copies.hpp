@@ -35,6 +35,13 @@ class FollowerCopies : Component {
   /// value as stale. Returns zero if the present member has every write that this node has seen.
   [[nodiscard]] Hlc floor_of(crdt::KeyHash hash);
 
+  /// Called when a guest loses its host, so that its next member has passed no trial; see Fallback.
+  void on_host_lost(Now now, const std::string& region);
+  /// Returns true while the present member, which is in `region`, may lack keys that the lost host had.
+  [[nodiscard]] bool doubts_misses(Now now, const std::string& region) const {
+    return lost_ && lost_->region != region && now.steady - lost_->advanced_at < timing::guest_patience;
+  }
+
   void on_attached(Now now, const FollowerUpdate& first);
   /// Applies an update's time, invalidation notices and watermarks. If the update also answers a call,
   /// ignores the answer. `asked_at` is when this node sent that call, and bounds the error of clock_offset().
@@ -45,6 +52,14 @@ class FollowerCopies : Component {
   [[nodiscard]] bool take(Now now, const FollowerUpdate& answer);
 
  private:
+  struct LostHost {
+    std::string region;
+    std::vector<Origin> members;
+    WallMs lost_at, copied_until;  // The present member has the host's writes up to `copied_until`.
+    SteadyMs advanced_at;
+  };
+
+  void review_lost_host(Now now);
   void merge(Now now, const crdt::Incoming& record, bool precedes_loads = false);
   [[nodiscard]] Hlc unsafe();
 
@@ -57,6 +72,7 @@ class FollowerCopies : Component {
   // The part of `seen_` that the present member may lack: stamps from earlier members that are above the
   // present member's watermarks.
   Stamps lacked_;
+  std::optional<LostHost> lost_;
 };
 
 }  // namespace geolru::gossip

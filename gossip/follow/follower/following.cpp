@@ -102,8 +102,7 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
 /// this member never gets, and so never reports. No confirmation waits for a guest, so a guest keeps no copy from
 /// a checked fetch, a touch or an atomic call.
 bool Following::keeps_copy(const Call& call) const {
-  const bool is_checked = is<errand::Read>(call.errand) && call.terms.timeout > Ms::zero();
-  return state_ != State::parting && !(is_guest() && (is_checked || is<errand::Decide>(call.errand)));
+  return state_ != State::parting && !(is_guest() && (call.is_checked() || is<errand::Decide>(call.errand)));
 }
 
 void Following::report_hits(Now now) {
@@ -139,6 +138,7 @@ void Following::lose_member(Now now, const std::string& reason, bool is_goodbye)
     }
   }
   if (next_member_) return attach(now, *std::exchange(next_member_, std::nullopt));
+  if (was_attached && lost.hello->region != options_.region) copies_.on_host_lost(now, lost.hello->region);
   search_.on_member_lost(lost, was_attached);
 }
 

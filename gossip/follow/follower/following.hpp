@@ -72,6 +72,7 @@ class Following : Component {
     bool has_shed_value = false;  ///< The call was a set, and became an erase because too much was pending.
     bool is_retried = false;      ///< The call is a fetch whose first link has ended.
 
+    [[nodiscard]] bool is_checked() const { return is<errand::Read>(errand) && terms.timeout > Ms::zero(); }
     [[nodiscard]] bool is_plain_write() const { return is<errand::Set, errand::Erase>(errand); }
     [[nodiscard]] std::span<const crdt::KeyHash> written() const {
       const auto* const erase = std::get_if<errand::Erase>(&errand);

@@ -221,6 +221,9 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
     (answer.is_taken ? decision.taken : decision.entry) =
         copy && copy->block && copy->meta.stamp == record.meta.stamp ? copy->block : crdt::copy_entry(record);
   }
+  if (call.is_checked() && !record.has_value && !record.meta.deleted &&
+      copies_.doubts_misses(now, member_->hello->region))
+    decision.outcome = Outcome::unreachable;
   finish(entry, std::move(decision), record.meta);
 }
 

@@ -270,7 +270,8 @@ void MemberSearch::add_to(Health& health) const {
   if (was_refused_) add_problem(health.problems, "refused", describe_failures());
   add_problem(health.problems, "no_member", "this follower has no member, and caches nothing (",
               describe_failures(),
-              "); check that a member of its region runs with serve_followers and the same settings");
+              "); check that a member of its region runs with serve_followers and the same settings",
+              fallback_.is_enabled() ? Words{", or that it can reach its fallback_regions"} : Words{});
 }
 
 }  // namespace geolru::gossip
