@@ -2,7 +2,6 @@
 #include <geolru/cache.hpp>
 
 #include <array>
-#include <utility>
 
 #include "lib/cache_impl.hpp"
 #include "lib/config/setup.hpp"

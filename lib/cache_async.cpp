@@ -1,7 +1,6 @@
 // lib/cache_async.cpp – the calls of a Cache that do not block; see geolru/cache.hpp. Misses go to
 // AsyncCalls.
 #include <stdexcept>
-#include <utility>
 
 #include <geolru/cache.hpp>
 

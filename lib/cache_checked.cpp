@@ -1,7 +1,6 @@
 // lib/cache_checked.cpp – the fetches of a Cache that tell an absent key from an unreachable one.
 // A guest's copy may lack a confirmed write, so its checked fetches always ask the member.
 #include <algorithm>
-#include <utility>
 
 #include <geolru/cache.hpp>
 

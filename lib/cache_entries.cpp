@@ -1,6 +1,4 @@
 // lib/cache_entries.cpp – the calls of a Cache that return values together with their expiry and tags.
-#include <memory>
-#include <utility>
 
 #include <geolru/cache.hpp>
 

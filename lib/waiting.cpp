@@ -1,6 +1,5 @@
 // lib/waiting.cpp – the calls of a Cache that wait for replication; see geolru/cache.hpp.
 #include <algorithm>
-#include <chrono>
 
 #include <geolru/cache.hpp>
 

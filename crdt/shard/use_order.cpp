@@ -1,8 +1,6 @@
 // crdt/shard/use_order.cpp – walks the values of a shard in order of use.
 #include "crdt/shard/use_order.hpp"
 
-#include <algorithm>
-
 #include "crdt/shard/shard_reader.hpp"
 
 namespace geolru::crdt {

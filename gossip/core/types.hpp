@@ -1,7 +1,6 @@
 // gossip/core/types.hpp – the value types of the engine's interface: time, options, outputs and views.
 #pragma once
 
-#include <chrono>
 #include <functional>
 #include <optional>
 #include <string>

@@ -1,6 +1,5 @@
 // gossip/fetch/fetcher_ahead.cpp – the part of Fetcher that asks the neighbours for a value while a request
 // to the key's owner or decider is under way. The two requests overlap, which saves one round trip.
-#include <utility>
 
 #include "gossip/fetch/fetcher.hpp"
 

@@ -1,5 +1,4 @@
 // gossip/fetch/leases_claimed.cpp – requests the value or the lease from a key's owner before a load.
-#include <algorithm>
 #include <utility>
 
 #include "gossip/fetch/leases.hpp"

@@ -1,5 +1,4 @@
 // gossip/fetch/leases_granted.cpp – grants leases on the keys that this node owns, and shares the results.
-#include <algorithm>
 #include <utility>
 
 #include "gossip/fetch/leases.hpp"

@@ -4,7 +4,6 @@
 #include "crdt/store/engine_store.hpp"
 #include "gossip/core/random.hpp"
 #include "gossip/core/timers.hpp"
-#include "gossip/core/timing.hpp"
 #include "gossip/link/barrier.hpp"
 #include "gossip/link/outbox.hpp"
 

@@ -6,7 +6,6 @@
 
 #include <optional>
 
-#include "crdt/store/engine_store.hpp"
 #include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
 #include "gossip/replication/completeness.hpp"

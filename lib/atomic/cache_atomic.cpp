@@ -2,8 +2,6 @@
 #include <algorithm>
 #include <new>
 #include <stdexcept>
-#include <string>
-#include <utility>
 
 #include <geolru/cache.hpp>
 

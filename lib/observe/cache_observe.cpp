@@ -1,7 +1,6 @@
 // lib/observe/cache_observe.cpp – the calls of a Cache that list its entries and report their changes; see
 // geolru/cache.hpp.
 #include <stdexcept>
-#include <utility>
 
 #include <geolru/cache.hpp>
 

@@ -1,7 +1,5 @@
 // lib/observe/scan_peers.cpp – scans the entries of the other members.
-#include <optional>
 #include <stdexcept>
-#include <utility>
 
 #include <geolru/cache.hpp>
 

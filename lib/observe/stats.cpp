@@ -1,6 +1,5 @@
 // lib/observe/stats.cpp – statistics, members and staleness of a Cache; see geolru/cache.hpp.
 #include <algorithm>
-#include <utility>
 
 #include <geolru/cache.hpp>
 

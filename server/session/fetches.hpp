@@ -13,8 +13,6 @@
 #include <string_view>
 #include <vector>
 
-#include <geolru/cache.hpp>
-
 #include "server/keys/drafts.hpp"
 #include "server/session/node.hpp"
 #include "server/session/pipeline.hpp"

@@ -13,8 +13,6 @@
 
 namespace geolru::server {
 
-struct Command;
-
 /// Groups the commands by key; each group is called a lane. A lane's commands run in order on this node's
 /// entry of the key, and produce one uncommitted change (a draft). The key's decider applies the draft if its
 /// own entry is the same. Otherwise the decider returns its entry, and the lane runs again on that entry.

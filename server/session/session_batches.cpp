@@ -3,7 +3,6 @@
 // read-modify-write commands, such as INCR, to class Overlap, which commits them concurrently, and lets
 // a command on a busy key join other clients' commands in KeyBatches.
 #include <algorithm>
-#include <unordered_map>
 
 #include "server/commands/table.hpp"
 #include "server/session/session.hpp"

@@ -5,7 +5,6 @@
 #include <optional>
 
 #include "crdt/shard/lane.hpp"
-#include "gossip/core/stamps.hpp"
 #include "gossip/replication/streams/catch_up_window.hpp"
 #include "gossip/replication/streams/held_back.hpp"
 #include "gossip/replication/streams/large_sessions.hpp"

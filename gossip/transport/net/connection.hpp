@@ -9,7 +9,6 @@
 #include <span>
 #include <string>
 
-#include "gossip/transport/bounds.hpp"
 #include "gossip/transport/compression.hpp"
 #include "gossip/transport/net/congestion.hpp"
 #include "gossip/transport/net/handle.hpp"
