@@ -1,6 +1,5 @@
 // crdt/scratch.hpp – an array on the stack whose elements are written before they are read. Unlike
-// std::array, it does not run their default initialisers, which would cost more than using a few of them. One
-// thread.
+// std::array, it does not run their default initialisers, which would cost more than using a few. One thread.
 #pragma once
 
 #include <cstddef>

@@ -146,8 +146,7 @@ class Engine {
   /// Returns true if this node has applied `write` and all earlier writes of its origin.
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   [[nodiscard]] virtual Acknowledged acknowledged(const Stamp&) const { return {}; }
-  /// Returns a counter that changes whenever a peer has sent a heartbeat, answered a hand-over or listed
-  /// keys.
+  /// Returns a counter that changes whenever a peer sends a heartbeat, answers a hand-over or lists keys.
   [[nodiscard]] virtual std::uint64_t acknowledgements() const = 0;
   /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
   [[nodiscard]] virtual std::vector<Origin> owners() const { return {}; }

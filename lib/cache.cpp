@@ -13,8 +13,7 @@ Cache::Cache(Options options) {
   Setup setup = prepare(options);
   ForkRegistration::require_handlers();
   impl_ = std::make_unique<Impl>(std::move(setup), std::move(options));
-  // In a forked child this object becomes empty, and the state that it shares with the parent is never
-  // destroyed.
+  // In a forked child this object becomes empty, and the state shared with the parent is never destroyed.
   impl_->fork_registration.emplace(
       [](void* cache) {
         [[maybe_unused]] const Impl* const abandoned = static_cast<Cache*>(cache)->impl_.release();

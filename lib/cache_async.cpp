@@ -1,5 +1,4 @@
-// lib/cache_async.cpp – the calls of a Cache that do not block; see geolru/cache.hpp. Misses go to
-// AsyncCalls.
+// lib/cache_async.cpp – the non-blocking calls of a Cache; see geolru/cache.hpp. Misses go to AsyncCalls.
 #include <stdexcept>
 
 #include <geolru/cache.hpp>

@@ -48,8 +48,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
   log_snapshot_lines();
 }
 
-/// The snapshot is loaded, and so deleted, only after the port is bound. A start that fails then loses
-/// nothing.
+/// The snapshot is loaded, and so deleted, only after the port is bound. A failed start then loses nothing.
 gossip::LoopOptions Cache::Impl::with_callbacks(gossip::LoopOptions options) {
   options.before_start = [this](gossip::EngineOptions& engine, const SnapshotDir::Report& report) {
     snapshot_dir.restore(store, clock.now(), engine, report);

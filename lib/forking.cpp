@@ -21,8 +21,7 @@ namespace {
 // These are never destroyed, because other threads may still use caches and fork while the process exits.
 constinit crdt::Mutex mutex;  // The first of the locks that are held during a fork.
 constinit ForkRegistration* first GUARDED_BY(mutex) = nullptr;
-// The registrations of this process's ancestors. They stay reachable, so that leak checkers do not report
-// them.
+// The registrations of this process's ancestors. They stay reachable, so that leak checkers ignore them.
 constinit ForkRegistration* inherited GUARDED_BY(mutex) = nullptr;
 constinit std::atomic<std::uint64_t> registrations_made{0};
 constinit std::atomic<std::uint64_t> forks{0};  // Rises in each child, and never in the parent.

@@ -1,6 +1,5 @@
 // lib/snapshot_dir.hpp – the directory in which a cache keeps its snapshot between two runs.
-// `invalidate` is thread-safe. The other calls are made in order, by the thread that opens or closes the
-// cache.
+// `invalidate` is thread-safe. The other calls run in order, on the thread that opens or closes the cache.
 //
 // At any moment the directory holds either no snapshot, or a complete one that no write has followed. So a
 // kill never leaves a file that loads wrongly. Files that no cache wrote are never changed.

@@ -3,9 +3,8 @@
 //
 // The capacity does not bound values that are being copied, replaced values that a reader may still see, or
 // memory that compaction has yet to release. With more busy threads than cores, writers and readers are
-// preempted midway, and all three pile up. A
-// write then waits for memory, but only in proportion to its size, like a delayed write in RocksDB. So a
-// reader that stalls for ever blocks nobody.
+// preempted midway, and all three pile up. A write then waits for memory, but only in proportion to its size,
+// like a delayed write in RocksDB. So a reader that stalls for ever blocks nobody.
 #pragma once
 
 #include <atomic>

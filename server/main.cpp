@@ -32,8 +32,7 @@ constexpr int exit_bad_settings = 2;
 /// A load reports its progress every 5 s.
 constexpr std::chrono::seconds load_stall_max{15};
 
-/// Only the constructor of a Cache reads the files with the cluster's credentials. This one meets no other
-/// node.
+/// Only a Cache's constructor reads the files with the cluster's credentials. This one meets no other node.
 void check_credential_files(const Options& options) {
   if (options.secret_file.empty() && options.tls.certificate.empty()) return;
   const Cache trial{{.listen = "127.0.0.1:0", .tls = options.tls, .secret_file = options.secret_file}};
@@ -113,8 +112,7 @@ int run_server(Settings settings, std::optional<TlsContext> tls) {
   return saves && !probes.has_saved() ? exit_failure : 0;
 }
 
-/// The library's errors name its options as C++ does, such as "geolru: Options::listen". Here they are
-/// settings.
+/// The library's errors name options as C++ does, as in "geolru: Options::listen". Here they are settings.
 std::string in_terms_of_settings(std::string text) {
   for (const std::string_view word : {"geolru: ", "Options::"})
     for (std::size_t at = 0; (at = text.find(word, at)) != std::string::npos;) text.erase(at, word.size());

@@ -92,8 +92,7 @@ class S3Fifo final : public EvictionPolicy {
   /// go round the shard three times.
   static constexpr unsigned spared_max = 256;
   static constexpr std::size_t prefetched = 6;
-  /// This much memory counts as a fixed part of the shard, so that the smallest capacity still holds an
-  /// entry.
+  /// This much memory counts as a fixed part of the shard, so the smallest capacity still holds an entry.
   static constexpr std::size_t bytes_uncounted = 512;
 
   [[nodiscard]] std::size_t entries() const { return index_.size() - std::min(index_.size(), passed_over()); }

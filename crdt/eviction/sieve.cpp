@@ -51,11 +51,9 @@ class Sieve final : public EvictionPolicy {
   }
 
  private:
-  /// Reads have odd ticks. The hand clears only this bit, so the tick still tells how long the entry has been
-  /// idle.
+  /// Reads have odd ticks. The hand clears only this bit, so the tick still tells the entry's idle time.
   static constexpr std::uint32_t visited = 1;
-  /// Entries in a row that are spared, at most. Where all were read, one write would otherwise go round the
-  /// shard.
+  /// Maximum number of entries spared in a row. It keeps a write from circling a shard where all were read.
   static constexpr unsigned spared_max = 1'024;
   /// The hand may meet an entry before anybody could read it. So the shard's last writes go after all others.
   static constexpr std::uint32_t newest_ticks = 32;

@@ -25,8 +25,7 @@ class TickHistory {
   /// Must be called when time goes back.
   void clear() { size_ = 0; }
 
-  /// Returns true if the use at `tick` is known to be at least `span` old. The history reaches back 16 s or
-  /// more.
+  /// Returns true if the use at `tick` is known to be at least `span` old. The history covers 16 s or more.
   [[nodiscard]] bool is_older(std::uint32_t tick, Ms span, WallMs now) const {
     for (std::size_t back = 0; back < size_; ++back) {
       const Point& point = newest(back);

@@ -37,12 +37,10 @@ Mapped map_at(void* wanted, std::size_t bytes) noexcept {
   return Mapped::address_taken;
 }
 
-/// Finds a place for a sparse range and maps its first page, which marks the place as taken. Returns null if
-/// there is none.
+/// Finds a place for a sparse range, and claims it by mapping its first page. Returns null if there is none.
 ///
 /// The addresses below those that the kernel hands out are divided into 64 zones, and ranges of 2^n bytes lie
-/// in zone n. Sparse ranges therefore never overlap, also if the process holds several copies of this
-/// library.
+/// in zone n. Sparse ranges therefore never overlap, even if the process has several copies of this library.
 std::byte* claim_sparse(unsigned log2) {
   constexpr std::uintptr_t zones = 64;
   constexpr std::uintptr_t places_max = 16'384;

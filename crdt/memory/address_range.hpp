@@ -34,8 +34,7 @@ class AddressRange {
   /// Lets some of it be used: the system gives memory as it is touched, a huge page at a time if
   /// `in_huge_pages` and it has such. False: it gives no more.
   [[nodiscard]] bool open(void* first, std::size_t bytes, bool in_huge_pages) const noexcept;
-  /// Gives back the memory of an open part, and in a sparse range its addresses too. Open it before using it
-  /// again.
+  /// Gives back the memory of an open part, and in a sparse range its addresses too. Open it before reuse.
   void close(void* first, std::size_t bytes) const noexcept;
   /// Gives back the memory of those pages that lie wholly within. They can be used again, and are zero then.
   static void give_back(void* first, std::size_t bytes) noexcept;

@@ -122,8 +122,7 @@ class Block {
     const std::uint32_t bits = use_.load(std::memory_order_relaxed);
     return {.tick = bits >> 1, .read = (bits & 1) != 0};
   }
-  /// Stores only a changed value, so that concurrent readers of one block do not take its cache line from
-  /// each other.
+  /// Stores only a changed value, so that concurrent readers of one block do not contend for its cache line.
   void note_use(Use use) const {
     const std::uint32_t bits = use.tick << 1 | (use.read ? 1 : 0);
     if (use_.load(std::memory_order_relaxed) != bits) use_.store(bits, std::memory_order_relaxed);

@@ -70,8 +70,7 @@ void EpochDomain::advance() noexcept {
   const std::uint64_t now = epoch_.load(std::memory_order_acquire);
   fence_readers();
   std::uint64_t first = std::min(now, shared_readers_.first_in_use(now));
-  // A thread that has read since before that fence has raised ThreadNumber::end() and made its chunk before
-  // it.
+  // A thread that has read since before that fence has raised ThreadNumber::end() and made its chunk by then.
   for_each_participant(*this, [&](const Participant& each) {
     const std::uint64_t epoch = each.slot.epoch.load(std::memory_order_acquire);
     if (epoch != idle) first = std::min(first, epoch);

@@ -119,8 +119,7 @@ class EpochDomain {
   }
   void count_freed(std::size_t bytes) noexcept { retired_bytes_.fetch_sub(bytes, std::memory_order_relaxed); }
 
-  /// Ends an epoch and returns it: readers that begin later cannot reach what was made unreachable before
-  /// this call.
+  /// Ends an epoch and returns it: later readers cannot reach what was made unreachable before this call.
   [[nodiscard]] std::uint64_t end_epoch() noexcept { return epoch_.fetch_add(1, std::memory_order_acq_rel); }
   /// No reader is left in the epochs below this one.
   [[nodiscard]] std::uint64_t first_in_use() const noexcept {

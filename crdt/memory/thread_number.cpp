@@ -54,8 +54,7 @@ unsigned ThreadNumber::end() noexcept { return numbers.end(); }
 
 std::size_t ThreadNumber::count() noexcept { return numbers.size(); }
 
-/// Destructors of other keys may come later and use the library once more: the thread then gets another
-/// number.
+/// Destructors of other keys may come later and use the library again: the thread then gets another number.
 void ThreadKey::thread_ends(void* value) noexcept {
   ThreadNumber::own_ = ThreadNumber::none;
   numbers.give_back(to_number(value));

@@ -1,7 +1,6 @@
 // crdt/memory/thread_number.hpp – a small number for every thread that uses the library. Thread-safe; nothing
 // waits. A key of pthreads gives the number back when its thread ends. Unlike the destructor of a
-// thread_local object, a key can be given up when the library is unloaded and threads that have used it live
-// on.
+// thread_local object, a key can be given up when the library is unloaded and threads that used it live on.
 #pragma once
 
 #include <cstddef>

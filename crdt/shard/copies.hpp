@@ -1,6 +1,5 @@
 // crdt/shard/copies.hpp – tells the entries that a node owns for its region from its copies of its
-// neighbours' keys, and counts the copies. CopyBudget is thread-safe, and Copies is guarded by its shard's
-// lock.
+// neighbours' keys, and counts the copies. CopyBudget is thread-safe. Copies is guarded by its shard's lock.
 #pragma once
 
 #include <algorithm>
@@ -32,8 +31,7 @@ class CopyBudget {
   KeptBudget kept;
   std::atomic<bool> has_evicted{false};  ///< Some shard has evicted an entry.
 
-  /// Returns the entry's part of the capacity in bytes, or its part of the maximum number of entries if that
-  /// is more.
+  /// Returns the entry's part of the capacity in bytes, or its part of the limit on entries if that is more.
   [[nodiscard]] std::size_t weight_of(const Block& block) const {
     return std::max(block.footprint() + Index::bytes_per_entry, weight_min_);
   }
@@ -87,8 +85,7 @@ class Copies {
   [[nodiscard]] bool owns(KeyHash hash) const { return owners_ != nullptr && owners_->owns(hash); }
   [[nodiscard]] bool has_several_owners() const { return owners_ != nullptr && owners_->copies() > 1; }
 
-  /// Marks an entry of the index as a copy or as owned. An entry that leaves the index must be marked as
-  /// owned.
+  /// Marks an entry of the index as a copy or owned. An entry that leaves the index must be marked as owned.
   void mark(Block& block, bool is_copy) {
     if (block.is_copy() != is_copy) [[unlikely]]
       flip(block);

@@ -45,8 +45,7 @@ class ExpiryHand {
   [[nodiscard]] bool begins_round() const { return round_ == 0; }
   [[nodiscard]] std::uint64_t expirations() const { return expirations_; }
 
-  /// Examines about `looks` entries, unless none can be dead. Returns true when that completes a round of
-  /// sweeps.
+  /// Examines about `looks` entries, unless none can be dead. Returns true if that ends a round of sweeps.
   template <typename Reap>
   bool sweep(std::size_t looks, WallMs now, Reap reap) {
     const std::size_t due = index_.groups() - std::min(round_, index_.groups());
@@ -155,8 +154,7 @@ class ExpiryHand {
   }
 
   WallMs due_ = WallMs::max();  // No entry is expired or cleared before this time.
-  // The next value of `due_`: the earliest expiry among the entries added or visited in the hand's current
-  // pass.
+  // The next value of `due_`: the earliest expiry of the entries added or visited in the hand's current pass.
   WallMs met_due_ = WallMs::max();
   const Index& index_;
   Hand hand_{index_.groups()};

@@ -46,8 +46,7 @@ class Origins {
   void hold(std::uint16_t number) { ++rows_[number].held_; }
   void release(std::uint16_t number) { --rows_[number].held_; }
 
-  /// Returns the number of an origin, and assigns one if necessary. If it throws std::bad_alloc, nothing has
-  /// changed.
+  /// Returns an origin's number, and assigns one if needed. If it throws std::bad_alloc, nothing has changed.
   std::uint16_t number_of(Origin origin) {
     if (!rows_.empty() && rows_[number_met_].origin == origin) return number_met_;
     return look_up_or_add(origin);

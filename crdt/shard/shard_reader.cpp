@@ -8,8 +8,7 @@
 namespace geolru::crdt {
 namespace {
 
-/// Number of slots that a scan lists at once. If the output fills up midway, the next call lists the rest
-/// again.
+/// Number of slots that a scan lists at once. If the output fills midway, the next call lists the rest again.
 constexpr std::size_t slots_per_step = 64;
 /// Number of events by which a drain prefetches blocks ahead. Index groups are prefetched twice as far ahead.
 constexpr std::size_t events_ahead = 4;

@@ -1,5 +1,4 @@
-// crdt/store/audit.hpp – value types for audits: which slots two nodes compare, and the checksums that they
-// use.
+// crdt/store/audit.hpp – value types for audits: which slots two nodes compare, and their checksums.
 #pragma once
 
 #include <cstdint>

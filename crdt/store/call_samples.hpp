@@ -36,8 +36,7 @@ class CallSamples {
     if (reader_) reader_(now);
   }
 
-  /// No hit is sampled whose draw is this large. A constant spares most hits the reading of the current
-  /// limit.
+  /// No hit is sampled whose draw is this large. A constant spares most hits a read of the current limit.
   static constexpr std::uint32_t hit_draw_end = std::uint32_t{1} << 28;
   /// Returns whether a call is in the sample. `draw` is its serial number times `golden_step`.
   [[nodiscard]] bool wants(Type type, std::uint32_t draw) const noexcept {

@@ -32,8 +32,7 @@ class FollowerRows {
   void add_holder(Holder holder);
   void remove_holder(Holder holder);
   /// Records that `holder` has the key. Must be called before the key is read for that follower. `held` is
-  /// the stamp of the key's current write; a duplicate of that write does not invalidate the follower's
-  /// value.
+  /// the stamp of the key's current write, whose duplicate does not invalidate the follower's value.
   void add(KeyHash hash, Holder holder, const Stamp& held);
   /// Withdraws the queued notice that tells `holder` of the write `stamp`, which an answer will carry.
   void withdraw(Holder holder, const Stamp& stamp);

@@ -189,8 +189,7 @@ void StoreCore::void_loads(const Meta& came) {
 bool StoreCore::note_change(Place place) {
   if (!options_.replicated) return false;
   const std::uint64_t bit = std::uint64_t{1} << shard_of(place);
-  // If the bit is set, the loop will clear it and then take the lock that is held here, so it will meet this
-  // change.
+  // If the bit is set, the loop will clear it and then take the lock held here, so it will meet this change.
   if (dirty_.load(std::memory_order_acquire) & bit) return false;
   return dirty_.fetch_or(bit, std::memory_order_acq_rel) == 0;
 }
@@ -219,8 +218,7 @@ void StoreCore::sweep(std::size_t slots, WallMs wall) {
       Hold shard{*this, sweep_shard_};
       const std::size_t stubs = shard->stubs().size();
       const std::size_t traces = shard->stubs().traces().bytes();
-      // Sifting a bucket costs its rows. The hand gets as many looks, or it would fall behind while stubs are
-      // sifted.
+      // Sifting a bucket costs its rows. The hand gets as many looks, or it would fall behind during sifting.
       const std::size_t looks =
           std::max(step, shard->stubs().is_sifted() ? 0 : std::min(stubs, StubBucket::rows_max));
       const bool is_swept = shard->sweep(now, looks);

@@ -18,8 +18,7 @@ enum class Place : std::uint64_t {};
   return static_cast<double>(static_cast<std::uint64_t>(place)) * 0x1p-64;
 }
 
-/// A key to look up. If `key` is known, it is compared itself, and the block that is found need not be
-/// hashed.
+/// A key to look up. If `key` is known, it is compared itself, and the block found need not be hashed.
 struct LookupKey {
   KeyHash hash{};
   Place place{};

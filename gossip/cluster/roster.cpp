@@ -37,8 +37,7 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
   if (view_.membership.size() > limits::members_max + limits::members_max / 16) bound_members(now);
 }
 
-/// Names are compared byte by byte, so a typo in one node's configuration would split a region or zone in
-/// two.
+/// Names are compared bytewise, so a typo in one node's configuration would split a region or zone in two.
 void Roster::warn_of_similar(Now now, const Member& member, std::string_view place, const std::string& theirs,
                              const std::string& ours) {
   if (theirs == ours || !text::looks_alike(theirs, ours)) return;

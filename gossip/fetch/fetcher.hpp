@@ -140,8 +140,7 @@ class Fetcher : Component {
     [[nodiscard]] bool is_awaited() const { return !std::ranges::all_of(attempts, &Attempt::answered); }
   };
 
-  /// The neighbours that told ask_ahead() that they lack `version`. A later fetch skips them until
-  /// `until`.
+  /// The neighbours that told ask_ahead() that they lack `version`. A later fetch skips them until `until`.
   struct Denials {
     crdt::Version version;
     SteadyMs until{};

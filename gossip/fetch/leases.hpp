@@ -108,8 +108,7 @@ class Leases : Component {
 
   /// The lease on one key that this node owns.
   struct Lease {
-    // `nobody` while this node waits for an unknown holder to identify itself, or for a large value to
-    // arrive.
+    // `nobody` while this node waits for an unknown holder to identify itself or for a large value to arrive.
     LinkId holder{};
     std::uint64_t number = 0;  // Identifies the grant; 0 if another owner granted the lease.
     SteadyMs until{};

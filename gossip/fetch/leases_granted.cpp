@@ -191,8 +191,7 @@ std::optional<crdt::Outgoing> Leases::value_for(Now now, crdt::KeyHash hash, con
   const crdt::Version version = held->meta.version();
   if (version < claimant.above || (version == claimant.above && !claimant.or_same)) return std::nullopt;
   if (!held->block->has_attributes()) return held;
-  // An offer without a record ends the claim. If the claimant cannot use the value, it needs the lease
-  // instead.
+  // An offer without a record ends the claim. A claimant that cannot use the value needs the lease instead.
   const Link* const link = links_.find(claimant.who);
   if (link != nullptr && is_withheld(*held->block, link->peer().version)) return std::nullopt;
   const bool has_record = link != nullptr && !crdt::is_large(*held->block);

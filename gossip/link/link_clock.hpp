@@ -70,8 +70,7 @@ class LinkClock {
     heartbeat.held_ms = static_cast<std::uint32_t>((now.steady - peer_ping_at_).count());
   }
 
-  /// Converts a time to the peer's steady clock, erring on the early side. Returns zero before the first
-  /// ping.
+  /// Converts a time to the peer's steady clock, erring on the early side. Returns 0 before the first ping.
   [[nodiscard]] SteadyMs at_peer(SteadyMs time) const {
     if (!ping_offset_) return {};
     return SteadyMs{Ms{static_cast<Ms::rep>(to_ping(time - timing::rounding) + *ping_offset_)}};

@@ -46,8 +46,7 @@ geolru_status guarded(Body body) {
 /// Throws the CallbackError for a callback that has returned `status`.
 [[noreturn]] void throw_callback_error(geolru_status status);
 
-/// Runs a C callback. Returns true for GEOLRU_OK and false for GEOLRU_MISS, and otherwise throws
-/// CallbackError.
+/// Runs a C callback. Returns true for GEOLRU_OK, false for GEOLRU_MISS, and otherwise throws CallbackError.
 template <typename Call>
 bool run_callback(Call call) {
   fail(GEOLRU_OK, "");  // An older message must not pass for the callback's.

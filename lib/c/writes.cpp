@@ -8,8 +8,7 @@
 namespace geolru::c_api {
 namespace {
 
-/// Runs a call that waits. `wait(Cache&, timeout)` returns false if it gave up; `missing` is the message
-/// then.
+/// Runs a blocking call. `wait(Cache&, timeout)` returns false if it gave up; `missing` is the message then.
 template <typename Wait>
 geolru_status await(geolru_cache* cache, int64_t timeout_ms, const char* missing, Wait wait) {
   return guarded([&]() -> geolru_status {

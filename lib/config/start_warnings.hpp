@@ -15,8 +15,7 @@ namespace geolru {
 /// 1 or 2. Returns nullopt if none can be read. `root` holds `proc` and `sys`.
 [[nodiscard]] std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root = "");
 
-/// Returns the lines to log as warnings when a cache starts. A follower's `capacity_bytes` is that of its
-/// store.
+/// Returns the warnings to log when a cache starts. A follower's `capacity_bytes` is that of its store.
 [[nodiscard]] std::vector<std::string> start_warnings(const Options& options, std::uint64_t capacity_bytes,
                                                       std::optional<std::uint64_t> memory_limit);
 

@@ -71,8 +71,7 @@ class Flight {
   friend class Leading;
   friend class Waiting;
 
-  // The leader's load, and the tags that its call names. Guarded by the mutex of the flight's part of
-  // Flights.
+  // The leader's load, and the tags of its call. Guarded by the mutex of the flight's part of Flights.
   crdt::Load::Begun load_;
   crdt::Tags tags_;
   // The flight that the leader waits for. Guarded by the process's lock for waits.
@@ -164,8 +163,7 @@ class Flights {
   /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew.
   /// Returns false, and fills in the value instead, if the store has one that `miss` accepts.
   [[nodiscard]] bool restart(const Miss& miss, Seat& seat);
-  /// Ends a flight, and wakes its sharers. The leader stores the result first, so that later callers find
-  /// it.
+  /// Ends a flight, and wakes its sharers. The leader stores the result first, so that later callers find it.
   void end(std::string_view key, Seat& seat, Flight::Outcome outcome);
 
  private:

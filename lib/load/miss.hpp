@@ -1,5 +1,4 @@
-// lib/load/miss.hpp – a key that a call has missed, and the place for its result. Used by one thread at a
-// time.
+// lib/load/miss.hpp – a key that a call missed, and the place for its result. Used by one thread at a time.
 #pragma once
 
 #include <optional>

@@ -33,8 +33,7 @@ class LimitedLog {
   std::string_view subject_;
 };
 
-/// Returns a client's or a user's text in double quotes, shortened, with everything but printable ASCII
-/// escaped.
+/// Returns a client's or user's text in double quotes, shortened, with all but printable ASCII escaped.
 [[nodiscard]] std::string in_quotes(std::string_view text);
 
 }  // namespace geolru::server

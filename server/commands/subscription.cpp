@@ -1,5 +1,4 @@
-// server/commands/subscription.cpp – subscriptions, for the channel of invalidations and for those of
-// Sentinel.
+// server/commands/subscription.cpp – subscriptions to the channel of invalidations and to those of Sentinel.
 //
 // RESP2 has no push messages. A RESP2 client that caches therefore subscribes a second connection to the
 // first channel, and names that connection in CLIENT TRACKING ON REDIRECT.

@@ -11,8 +11,7 @@ namespace geolru::server {
 namespace {
 
 /// Minimum timeout of a call to a decider. Timeouts must be rare, because a client that retries the command
-/// may apply it twice. The value exceeds a busy host's delays, and the 3 s needed to replace a silent
-/// decider.
+/// may apply it twice. The value exceeds a busy host's delays and the 3 s needed to replace a silent decider.
 constexpr Ms decider_timeout_min{4'000};
 
 EntryChange::Kind kind_of(Draft::Change change) {

@@ -1,5 +1,4 @@
-// server/keys/keyspace.hpp – applies the writes of clients to the cache. Use it only on the event loop's
-// thread.
+// server/keys/keyspace.hpp – applies clients' writes to the cache. Use it only on the event loop's thread.
 #pragma once
 
 #include <span>

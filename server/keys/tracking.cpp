@@ -28,8 +28,7 @@ void Tracking::enable(ClientId client, std::vector<std::string> prefixes) {
 }
 
 void Tracking::disable(ClientId client) {
-  // The client's reads stay until their keys change or room is needed, because finding them takes a full
-  // pass.
+  // The client's reads stay until their keys change or room is needed, since finding them takes a full pass.
   for (const std::string& prefix : prefixes_of(client)) {
     std::erase(subscribers_[prefix], client);
     if (subscribers_[prefix].empty()) subscribers_.erase(prefix);

@@ -350,8 +350,7 @@ void Connection::shut_down_if_sent() {
 }
 
 void Connection::on_tick() {
-  // Reading pauses while the session waits, which may be for ever. Only a read shows that the client has
-  // left.
+  // Reading pauses while the session waits, which may never end. Only a read shows that the client has left.
   if (!is_reading_ && has_peer_hung_up(descriptor())) set_reading(true);
   check_authentication();
   if (!deadline_) return;

@@ -25,8 +25,7 @@ namespace geolru::server {
 /// Parses a decimal number without spaces, a plus sign or leading zeros.
 [[nodiscard]] std::optional<std::int64_t> to_integer(std::string_view text);
 
-/// Matches a pattern with `*`, `?`, `[a-z]`, `[^a-z]` and `\`, in time proportional to the product of both
-/// sizes at most.
+/// Matches a pattern with `*`, `?`, `[a-z]`, `[^a-z]` and `\`, in O(pattern size * text size) time.
 [[nodiscard]] bool matches_glob(std::string_view pattern, std::string_view text);
 
 /// Returns the part of a pattern that precedes its first special character.

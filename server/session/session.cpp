@@ -120,8 +120,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     const bool is_queued = is_executing_transaction();
     if (!is_queued) stopwatch_.end_transaction(now);
     is_mid_array_ = is_queued || (is_mid_array_ && is_waiting());
-    // An invalidation must not overtake a value that was read before it, or the client would cache that
-    // value.
+    // An invalidation must not overtake a value read before it, or the client would cache that value.
     if (!invalidations_.empty() && !is_mid_array_ && !fetches_.is_mid_read() && !overlap_.is_under_way())
       out.append(std::exchange(invalidations_, {}).view());
     const bool owned_keys = owns_keys();

@@ -1,6 +1,5 @@
 // bindings/python/core/call.hpp – a load that is under way. Python builds its blocking calls on the
-// library's asynchronous ones, too, so that Ctrl-C can interrupt them and loaders run as ordinary Python
-// code.
+// library's asynchronous ones too, so that Ctrl-C can interrupt them and loaders run as ordinary Python code.
 #pragma once
 
 #include "bindings/python/core/interpreter.hpp"

@@ -67,8 +67,7 @@ struct ParkIfUnwound {
   }
 };
 
-/// Not inlined, since unwinding into a noexcept function may terminate the process before any destructor
-/// runs.
+/// Not inlined, since unwinding into a noexcept function may end the process before any destructor runs.
 template <typename Call>
 [[gnu::noinline]] void call_or_park(Call call) {
   ParkIfUnwound park;

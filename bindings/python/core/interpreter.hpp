@@ -60,8 +60,7 @@ class Kept {
   std::shared_ptr<Cell> cell_;
 };
 
-/// An exception that the library does not log, because its text is empty. The package logs failed loads
-/// itself.
+/// An exception that the library does not log, since its text is empty. The package logs failed loads itself.
 struct Unlogged : std::exception {
   [[nodiscard]] const char* what() const noexcept override { return ""; }
 };
@@ -109,8 +108,7 @@ PyObject* guarded(Body body) {
 }
 
 // Once the interpreter has ended, CPython ends a daemon thread that wants the GIL with pthread_exit. In the
-// next two functions, such a thread sleeps for ever instead, because the destructors up its stack need the
-// GIL.
+// next two functions, such a thread sleeps for ever instead, since the destructors up its stack need the GIL.
 
 /// Returns `function(argument)` as a new reference, or null if the function raises.
 [[nodiscard]] PyObject* call_function(PyObject* function, PyObject* argument) noexcept;

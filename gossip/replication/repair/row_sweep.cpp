@@ -100,8 +100,7 @@ RowSweep::Loss RowSweep::note_loss(std::string_view region, const Absences::Regi
   return loss;
 }
 
-/// Another member is known to be on this side only once the loss was noticed, and while it is not lost
-/// itself.
+/// Another member is known to be on this side only once the loss was noticed and while it is not lost itself.
 bool RowSweep::has_this_side_written(const Members& members, const Loss& loss) {
   return store_.newest(store_.self()).ms() > loss.since ||
          std::ranges::any_of(members, [&](const Member* member) {

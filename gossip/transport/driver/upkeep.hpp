@@ -1,5 +1,4 @@
-// gossip/transport/driver/upkeep.hpp – paces the sweeps that free the store's expired entries. Not
-// thread-safe.
+// gossip/transport/driver/upkeep.hpp – paces the sweeps that free a store's expired entries. Not thread-safe.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,4 @@
-// gossip/transport/net/socket.hpp – thin wrappers of the system's socket calls. The functions are
-// thread-safe.
+// gossip/transport/net/socket.hpp – thin wrappers of the system's socket calls. Thread-safe.
 #pragma once
 
 #include <sys/socket.h>

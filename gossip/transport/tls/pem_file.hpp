@@ -23,8 +23,7 @@ using KeyPtr = OpenSslPtr<EVP_PKEY, EVP_PKEY_free>;
 /// Returns the reason of this thread's latest OpenSSL error, and clears the error queue.
 [[nodiscard]] std::string last_error();
 
-// These read one file of Options::tls. They throw std::invalid_argument with the option, the path and the
-// cause.
+// These read one file of Options::tls. They throw std::invalid_argument with the option, path and cause.
 
 /// Reads all certificates in the file, in order. The result is never empty.
 [[nodiscard]] std::vector<CertificatePtr> read_certificates(const TextFile& file);

@@ -22,8 +22,7 @@ constexpr std::size_t file_mib_max = 16;
 
 std::string unreadable() { return "cannot be read: " + std::generic_category().message(errno); }
 
-/// Tells a path from a secret in its place. In base64, a secret may have slashes, even as its first
-/// character.
+/// Tells a path from a secret in its place. A base64 secret may have slashes, even as its first character.
 bool looks_like_path(const std::string& text) {
   const std::string first_part = text.substr(0, text.find('/', text.find_first_not_of('/')));
   return ::access(first_part.c_str(), F_OK) == 0 ||
