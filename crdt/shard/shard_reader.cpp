@@ -1,4 +1,3 @@
-// crdt/shard/shard_reader.cpp – drains the change ring of a shard, and scans its slots.
 #include "crdt/shard/shard_reader.hpp"
 
 #include <algorithm>

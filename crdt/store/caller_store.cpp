@@ -1,4 +1,3 @@
-// crdt/store/caller_store.cpp – the reads and writes of the application.
 #include "crdt/store/caller_store.hpp"
 
 #include "crdt/flatten.hpp"

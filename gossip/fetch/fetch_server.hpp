@@ -30,7 +30,6 @@ class FetchServer : Component {
   [[nodiscard]] std::string_view check() const;
 
  private:
-  /// A request of a peer.
   struct PeerRequest {
     Fetch fetch;
     bool may_forward = true;  // False once this region has been asked for the value.

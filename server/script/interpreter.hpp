@@ -16,7 +16,6 @@
 
 namespace geolru::server {
 
-/// One run of a script.
 struct ScriptRun {
   using Words = std::span<const std::string_view>;
   Words keys;
