@@ -85,8 +85,7 @@ class Flattener:
 
     def flatten(self, value: Any) -> Any:
         """Goes by the value's own type. A value of an unknown type stays, and the codec refuses it."""
-        kind = type(value)
-        if value is None or kind in _objects.SCALARS:
+        if value is None or type(value) in _objects.SCALARS:
             return value
         kind = type(value := _objects.unfrozen(value))
         if isinstance(value, enum.Enum):
