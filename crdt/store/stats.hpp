@@ -19,9 +19,8 @@ struct StoreStats : StoreCounters {
   std::size_t resident_bytes = 0;
   /// The part of `resident_bytes` that cannot be released, because callers hold values there.
   std::size_t pinned_bytes = 0;
-  std::size_t generation =
-      0;             ///< Advances with each tenth of the capacity that new values take; see ColdHand.
-  WallMs horizon{};  ///< Stamp time of the oldest stub; the epoch when there is none.
+  std::size_t generation = 0;  ///< See ColdHand.
+  WallMs horizon{};            ///< Stamp time of the oldest stub; the epoch when there is none.
 };
 
 }  // namespace geolru::crdt
