@@ -9,7 +9,7 @@ namespace geolru::crdt {
 
 /// Samples count the entries of one shard. So they may meet only small keys in use, while a few large values, perhaps
 /// in other shards, fill the store. Therefore all shards also share a clock that counts bytes: a *generation* ends
-/// when the store has taken in a tenth of its capacity. An entry is *cold* if it was not used in this generation or
+/// when the store has taken in a tenth of its room. An entry is *cold* if it was not used in this generation or
 /// the three before it. Entries turn cold only when a generation ends, so one pass in each generation finds them all.
 class ColdHand {
  public:
@@ -30,6 +30,9 @@ class ColdHand {
   [[nodiscard]] std::uint32_t cold_age(std::uint32_t tick) const {
     return ticks::age_of(starts_.front(), tick) + 1;
   }
+  [[nodiscard]] bool is_cold(const Block& block, std::uint32_t tick) const {
+    return ticks::age_of(block.use().tick, tick) >= cold_age(tick);
+  }
   [[nodiscard]] bool has_passed() const { return groups_left_ == 0; }
 
   /// Advances to the next cold entry that is neither protected nor `spare`. Deducts the groups that it passes from
@@ -40,8 +43,8 @@ class ColdHand {
       index_.prefetch_group(hand_.far());
       index_.prefetch_blocks_of(hand_.near());
       index_.visit_group(hand_.group(), [&](const Index::Cell& cell) {
-        const bool is_cold = ticks::age_of(cell.block()->use().tick, tick) >= cold_age(tick);
-        if (is_cold && cell.block() != spare && !kept_.protects(*cell.block())) found = cell;
+        if (is_cold(*cell.block(), tick) && cell.block() != spare && !kept_.protects(*cell.block()))
+          found = cell;
       });
       if (found) break;
     }

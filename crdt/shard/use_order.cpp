@@ -79,7 +79,8 @@ std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::v
                    .band = is_at_or_after(used_at, visit.began) ? 0 : visit.passes_ended,
                    .provenance = block.provenance(),
                    .is_copy = block.is_copy(),
-                   .is_protected = shard.evictor().kept().protects(block)});
+                   .is_protected = shard.evictor().kept().protects(block),
+                   .is_cold = shard.evictor().is_cold(block)});
   });
   visit.next = range.end;
   if (range.end == Place{}) ++visit.passes_ended;

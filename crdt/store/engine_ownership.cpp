@@ -46,7 +46,12 @@ void EngineStore::own(KeyHash hash, std::optional<unsigned> band) {
   const LockedKey locked{*this, lookup_key(hash)};
   if (!locked.known.cell) return;
   Evictor& evictor = locked.shard.evictor();
-  band ? evictor.place(locked.known.cell, *band, UseOrder::bands) : Evictor::protect(*locked.known.block());
+  // Bands count entries. Small keys in use may fill even the oldest band, if larger values take most of the room.
+  const std::size_t entries = evictor.kept().unprotected() * shards_.size();
+  const bool is_small = has_evicted() && locked.known.block()->footprint() * entries <
+                                             std::min<std::size_t>(room_, arena_->allocated_bytes()) / 3 * 2;
+  band ? evictor.place(locked.known.cell, *band, UseOrder::bands, is_small)
+       : Evictor::protect(*locked.known.block());
   // The neighbour may have released its own copy, so its choice of the owner counts until the next review.
   evictor.copies().mark(*locked.known.block(), false);
   if (!evictor.owns(hash)) evictor.copies().put_off_review();
@@ -59,9 +64,9 @@ void EngineStore::keep_spare(KeyHash hash) {
 
 void EngineStore::own_handed(KeyHash hash, unsigned band) {
   {
-    Shard& shard = shard_for(hash);
-    const std::lock_guard lock{shard.mutex};
-    shard.evictor().uncount_tick();
+    const LockedKey locked{*this, lookup_key(hash)};
+    locked.shard.evictor().uncount_tick();
+    if (locked.known.cell) intake_ -= static_cast<std::ptrdiff_t>(locked.known.block()->footprint());
   }
   own(hash, band);
 }

@@ -215,7 +215,9 @@ void HandoverSender::advance_walk(Now now) {
 /// any value that has been read here. So it offers such a value to all the key's owners, even to those that
 /// owned the key before.
 void HandoverSender::distribute(const crdt::Walked& value) {
-  const bool may_be_in_use = walk_->order.may_be_in_use(value.band);
+  // A large value arrives as if it were new, so a cold one may move only into spare room.
+  const bool is_bulk = value.is_cold && crdt::is_large(*value.block);
+  const bool may_be_in_use = !is_bulk && walk_->order.may_be_in_use(value.band);
   const crdt::KeyHash hash = value.meta.hash;
   const auto owns = [&](const crdt::Owners& viewpoint) { return viewpoint.owns(hash); };
   const bool comes_back = walk_->keeps_idle_values && !may_be_in_use;
@@ -230,12 +232,13 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   // The switch to zones follows the hand-over of the last old node at once, so `before` misses its values.
   const bool was_handed = walk_->replaces_all && !value.is_copy;
   const bool was_own = (walk_->before.owns(hash) || was_handed) && !is_copy_from_start(value, walk_->before);
-  const Item item{.meta = value.meta,
-                  .bytes = value.block->footprint(),
-                  .band = static_cast<std::uint8_t>(value.band),
-                  .may_be_in_use = may_be_in_use,
-                  .is_given_up = may_be_last || (!comes_back && was_own && !walk_->after.owns(hash)),
-                  .is_protected = value.is_protected};
+  const Item item{
+      .meta = value.meta,
+      .bytes = value.block->footprint(),
+      .band = static_cast<std::uint8_t>(value.band),
+      .may_be_in_use = may_be_in_use,
+      .is_given_up = !is_bulk && (may_be_last || (!comes_back && was_own && !walk_->after.owns(hash))),
+      .is_protected = value.is_protected};
   for (const Origin owner : after) {
     const Link* const link = links_.with(owner);
     if (link == nullptr) continue;

@@ -83,6 +83,14 @@ TEST_CASE_METHOD(Mixed, "cold hand: a store without cold entries still takes new
   }
 }
 
+TEST_CASE_METHOD(Mixed, "cold hand: small keys that are handed over in the oldest band stay", "[eviction]") {
+  for (int i = 0; i < 50; ++i) write(300'000);
+  add_hot(1'000, 1'000);
+  for (const std::string& key : hot) store.own(store.hash(key), UseOrder::bands - 1);
+  for (int i = 0; i < 3; ++i) write(300'000);
+  CHECK(missing() == 0);
+}
+
 TEST_CASE_METHOD(Mixed, "cold hand: reads are reported although few entries are replaced", "[eviction]") {
   store.share_keys(owners);
   add_hot(8'000, 80);
