@@ -251,6 +251,7 @@ void MemberSearch::on_member_lost(const Contact& lost, bool was_attached) {
   hang_up();
   present_.reset();
   if (!was_attached) return;
+  started_at_.reset();
   tried_ = {lost.target, lost.hello->address};
   skipped_ = lost.target;
   rounds_failed_ = 0;
