@@ -121,6 +121,7 @@ struct FetchEnded {
   bool is_overtaken = false;
   /// True if the miss proves nothing, because a node that could know of a value has not answered.
   bool is_unreachable = false;
+  bool is_final = false;  ///< True if even a checked fetch should not ask again.
 };
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.
 enum class ClaimId : std::uint64_t {};

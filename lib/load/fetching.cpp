@@ -69,7 +69,7 @@ Poll Fetching::poll() {
           core_.ask_engine(&gossip::Engine::is_chasing, core_.store.hash(first.miss.key)))
         return deadline_after(core_.port, core_.fetch_timeout);
     }
-    take_result(first) ? first.miss.set_unreachable(false) : ask_again(first.miss);
+    if (take_result(first)) first.miss.set_unreachable(false);
     requests_.pop_front();
   }
   if (std::exchange(has_waited_, false)) core_.note_wait(began_);
@@ -83,7 +83,10 @@ bool Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
   if (!(then_ == Then::insists && core_.is_guest()) && core_.held.take(miss)) return true;
   const std::optional<gossip::FetchEnded> ended = request.wait.take_answer();
-  if (!ended || ended->is_unreachable) return false;
+  if (!ended || ended->is_unreachable) {
+    if (!ended || !ended->is_final) ask_again(miss);
+    return false;
+  }
   const crdt::Block* const entry = ended->record.block.get();
   if (entry == nullptr || !entry->has_key(miss.key) || !miss.accepts(*entry)) return true;
   if (core_.role().may_return(*ended)) {
@@ -92,7 +95,7 @@ bool Fetching::take_result(Request& request) {
   }
   if (!core_.held.is_fresh(ended->record)) return true;
   // The key was written again after the answer, so even a call that does not insist asks for the new value.
-  if (then_ != Then::insists) next_round_.push_back(miss);
+  then_ != Then::insists ? next_round_.push_back(miss) : ask_again(miss);
   return false;
 }
 

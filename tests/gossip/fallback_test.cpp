@@ -155,9 +155,10 @@ TEST_CASE_METHOD(Sites, "fallback: a guest gives a lagging home 30 s, and again 
 TEST_CASE_METHOD(Sites, "fallback: a guest that loses its host doubts the misses of a lagging home",
                  "[follow]") {
   Node& node = worker({"us"});
+  const Ms patience{GENERATE(0, 500)};
   const auto check = [&](std::string_view key) -> std::string {
     node.fetched.clear();
-    wires.fetch(node, key, {.patience = 500ms});
+    wires.fetch(node, key, {.patience = patience});
     wires.run(1s);
     return node.fetched.at(0).found ? "found" : node.fetched.at(0).is_unreachable ? "unknown" : "absent";
   };

@@ -5,6 +5,7 @@ import pytest
 from django.test import override_settings
 
 import geolru
+import geolru._outage
 from rig import PATIENCE, eventually, reserved_port
 from session_site import browse, log_in, log_out, serve, who
 from test_frameworks import caches, django_caches
@@ -54,6 +55,29 @@ def test_sessions_survive_the_loss_of_their_region(stack, seeds, start, engine):
     start("eu")
     eventually(lambda: cache.health().member == "eu", "the return")
     assert [serve(who, cookie)[0] for cookie in cookies] == ["Ada", "None", "Ada"]
+
+
+def test_an_empty_home_logs_nobody_out_without_the_host(stack, seeds, start, monkeypatch):  # noqa: F811
+    host = start("us")
+    stack.enter_context(override_settings(SESSION_ENGINE=OURS, SESSION_COOKIE_AGE=3600))
+    stack.enter_context(django_caches("stranded", follow=True, region="eu", seeds=list(seeds.values()),
+                                      fallback_regions=["us"]))
+    cache = stack.enter_context(caches["default"].cache)
+    eventually(lambda: cache.health().member == "us", "the move")
+    old = serve(log_in)[1]
+    with host.frozen():
+        start("eu")
+        eventually(lambda: cache.health().member == "eu" and cache.wait_ready(0), "the return")
+        fetches = cache.stats().fetches
+        with pytest.raises(geolru.Unreachable):
+            cache.fetch("unknown", timeout=2)
+        assert cache.stats().fetches == fetches + 1
+        assert serve(who, old) == ("error", old)
+        with monkeypatch.context() as long_outage:
+            long_outage.setattr(geolru._outage, "_WAIT_SECONDS", 0)
+            assert serve(who, old) == ("error", old)
+        assert serve(who, serve(log_in)[1])[0] == "Ada"
+    eventually(lambda: serve(who, old)[0] == "Ada", "the copy")
 
 
 @pytest.mark.parametrize("is_async", [False, True])

@@ -53,7 +53,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("fallback: a repair revives no dead member", "gossip/follow/member/follower_links.cpp",
      ": runs_abroad(now,", ": cluster_.peers.is_alive(now,"),
     ("fallback: misses are doubted after a lost host", "gossip/follow/follower/following_calls.cpp",
-     "if (call.is_checked() &&", "if (false &&"),
+     "kept || call.is_doubted", "kept"),
     ("fallback: a guest waits for a lagging home", "gossip/follow/follower/fallback.cpp",
      "!Silence{lag}.is_quiet() ||", "true ||"),
     ("fallback: a failure of a lagging home restarts the wait", "gossip/follow/follower/fallback.cpp",

@@ -71,6 +71,7 @@ class Following : Component {
     enum class Phase : std::uint8_t { unsent, sent, confirming, lost } phase = Phase::unsent;
     bool has_shed_value = false;  ///< The call was a set, and became an erase because too much was pending.
     bool is_retried = false;      ///< The call is a fetch whose first link has ended.
+    bool is_doubted = false;      ///< The answer has no value, but the member may still have to copy it.
 
     [[nodiscard]] bool is_checked() const { return is<errand::Read>(errand) && terms.timeout > Ms::zero(); }
     [[nodiscard]] bool is_plain_write() const { return is<errand::Set, errand::Erase>(errand); }

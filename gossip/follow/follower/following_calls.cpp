@@ -221,9 +221,8 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
     (answer.is_taken ? decision.taken : decision.entry) =
         copy && copy->block && copy->meta.stamp == record.meta.stamp ? copy->block : crdt::copy_entry(record);
   }
-  if (call.is_checked() && !record.has_value && !record.meta.deleted &&
-      copies_.doubts_misses(now, member_->hello->region))
-    decision.outcome = Outcome::unreachable;
+  call.is_doubted =
+      !record.has_value && !record.meta.deleted && copies_.doubts_misses(now, member_->hello->region);
   finish(entry, std::move(decision), record.meta);
 }
 
@@ -251,7 +250,8 @@ void Following::finish(Table::iterator entry, Decision decision, const crdt::Met
                            .found = bool{decision.entry},
                            .record = {meta, decision.entry},
                            .id = FetchId{id & ~fetch_bit},
-                           .is_unreachable = decision.outcome != Outcome::kept});
+                           .is_unreachable = decision.outcome != Outcome::kept || call.is_doubted,
+                           .is_final = decision.outcome == Outcome::kept && call.is_doubted});
   } else {
     outbox_.add(std::move(decision));
   }
