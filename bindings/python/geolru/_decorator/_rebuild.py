@@ -155,7 +155,7 @@ class Rebuilder:
         self._converter = converter = cattrs.Converter(detailed_validation=False)
         for base in _SCALAR_BASES:
             converter.register_structure_hook(base, self._scalar)
-        converter.register_structure_hook(pathlib.Path, lambda plain, path_class: _parser(path_class)(plain))
+        converter.register_structure_hook(pathlib.Path, self._hook_for_paths)
         # A later rule has precedence.
         for applies, make in self._rules():
             converter.register_structure_hook_factory(applies, functools.partial(self._hook, make))
@@ -210,6 +210,10 @@ class Rebuilder:
         if isinstance(kind, type):
             self._made[kind] = rebuild
         return rebuild
+
+    @staticmethod
+    def _hook_for_paths(plain: Any, kind: Any) -> Any:
+        return _parser(kind)(plain)
 
     def _dispatch(self, kind: Any, plain: Any) -> Any:
         return self._converter.structure(plain, kind)
