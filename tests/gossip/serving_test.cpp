@@ -81,6 +81,19 @@ TEST_CASE("serving: a follower's hits keep its keys on the member through a floo
   for (int i = 0; i < keys; ++i) REQUIRE(wires.get(member, std::to_string(i)) == "v");
 }
 
+TEST_CASE("serving: a member asks for hits when large values take none of its own room", "[follow]") {
+  Served fleet;
+  for (int i = 0; i < 12; ++i) {
+    fleet.odd.heard.clear();
+    fleet.wires.set(fleet.neighbour, "large", std::string(300'000, 'v'));
+    fleet.wires.run(500ms);
+    REQUIRE(heard(fleet.odd, [](const Received& message) {
+      const auto* const update = std::get_if<FollowerUpdate>(&message);
+      return update != nullptr && update->wants_reads;
+    }));
+  }
+}
+
 TEST_CASE("serving: the neighbours name a follower that delays their confirmations", "[follow]") {
   Served fleet;
   const bool is_follower_slow = GENERATE(true, false);

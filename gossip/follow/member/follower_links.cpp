@@ -267,10 +267,12 @@ void FollowerLinks::on_tick(Now now) {
   replication_.replica.advance_own(now);
   list_members(now);
   // Asks the followers to report their hits each time an eighth of the store's entries, or a tenth of its bytes,
-  // has been replaced.
+  // has been replaced. A few large values may all go to neighbours, so those count even if they are not stored.
   const crdt::StoreStats held = store_.stats();
   turnover_ = std::min<std::uint64_t>(turnover_, held.live + held.evictions);
-  const bool wants_reads = std::exchange(generation_, held.generation) != held.generation ||
+  const std::uint64_t generation =
+      held.generation + replication_.receiver.announced_bytes() * 10 / held.capacity_bytes;
+  const bool wants_reads = std::exchange(generation_, generation) != generation ||
                            held.live + held.evictions - turnover_ > held.live / 8;
   if (wants_reads) turnover_ = held.live + held.evictions;
   const bool may_serve = serves(now);

@@ -158,6 +158,7 @@ Verdict Receiver::merge(Now now, Link& link, const ReceivedRecords& received) {
     const crdt::Incoming& record = received.records[i];
     ++stats_.records_in;
     if (record.has_value || record.large_bytes != 0) ++stats_.values_in;
+    announced_bytes_ += record.large_bytes;
     const Stamp& stamp = record.meta.stamp;
     const bool is_peers_own = stamp.origin == link.peer().origin;
     rules.provenance = !is_live       ? in_bulk

@@ -54,6 +54,8 @@ class Receiver : Component {
   [[nodiscard]] std::uint64_t heartbeats() const { return heartbeats_; }
   /// Returns the key's last refused write, if it is still remembered. Used to diagnose a missing key.
   [[nodiscard]] std::optional<Refusal> refusal_of(crdt::KeyHash hash) const;
+  /// Returns the bytes of all large values that peers have announced.
+  [[nodiscard]] std::uint64_t announced_bytes() const { return announced_bytes_; }
 
  private:
   struct InboundStream {
@@ -78,6 +80,7 @@ class Receiver : Component {
   CatchUpClient& catch_up_client_;
   Resync& resync_ = catch_up_client_.resync();
   Transfers& transfers_;
+  std::uint64_t announced_bytes_ = 0;
   std::deque<Refusal> refusals_;  // Oldest first. Invariant: one per key, and at most limits::refusals_max.
   std::uint64_t heartbeats_ = 0;
   bool relays_chunks_ = false;  // A chunk of a session that this node will relay has arrived in this round.
