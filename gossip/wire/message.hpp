@@ -84,6 +84,8 @@ inline constexpr std::uint32_t protocol_version_of_replays = 10;
 inline constexpr std::uint32_t protocol_version_of_short_answers = 10;
 /// The first protocol version that applies the erase of `crdt::database_zero`, and has Member::version.
 inline constexpr std::uint32_t protocol_version_of_flushes = 11;
+/// From this version on, a repeated set may be followed by its unanswered call.
+inline constexpr std::uint32_t protocol_version_of_repeated_calls = 11;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.

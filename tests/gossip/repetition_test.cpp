@@ -268,6 +268,30 @@ TEST_CASE("repetition: an unanswered set supplies the value to the stub of its o
   for (const char* key : {"other member", "other ttl", "late"}) CHECK(fleet.value_of(key) == "-");
 }
 
+TEST_CASE("repetition: a set that was repeated supplies the value to the late stub of its execution",
+          "[follow]") {
+  Repeating fleet;
+  Wires& wires = fleet.wires;
+  wires.cut(fleet.follower, fleet.third);
+  wires.stall(fleet.first, fleet.follower);
+  wires.stall(fleet.first, fleet.second);
+  wires.stall(fleet.third, fleet.second);  // So the second member never releases the repetition.
+  for (const char* key : {"own", "late"}) fleet.set(key, "mine");
+  REQUIRE(wires.run_until([&] { return wires.get(fleet.second, "own") == "mine"; }));
+  wires.run(100ms);
+  wires.set(fleet.first, "late", "theirs");
+  wires.run(100ms);
+  crdt::ScanPoint at{};  // Turns all values into stubs.
+  REQUIRE(fleet.third.store->drop_unconfirmed(Hlc::end_of(wires.wall(fleet.third)), {}, at, SIZE_MAX));
+  wires.heal();
+  fleet.isolate(fleet.second);
+  fleet.crash();
+  REQUIRE(wires.run_until([&] { return fleet.health().member == "n3"; }));
+  wires.run(100ms);
+  CHECK(wires.get(fleet.third, "own") == "mine");
+  CHECK(wires.get(fleet.third, "late") == "-");
+}
+
 TEST_CASE("repetition: an unanswered set supplies the value to the stub of its earlier repetition",
           "[follow]") {
   Repeating fleet;

@@ -26,7 +26,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "barrier_.settle(first_awaited,", "barrier_.settle(first_awaited * 0,"),
     ("repetition: an unanswered erase stays an erase", LIST,
      "if (before->meta.deleted) record = {.meta = before->meta};", ""),
-    ("repetition: a row is answered once", LIST, "found->second->second.meta = record;", ""),
+    ("repetition: a row is answered once", LIST, "row.meta = record;", ""),
     ("repetition: a full list drops sets first", LIST,
      "remove(set == rows_.end() ? rows_.begin() : set);", "remove(rows_.begin());"),
     ("repetition: the first member corrects the times", WRITES, "listed_.shift_times(-ahead);", "{}"),

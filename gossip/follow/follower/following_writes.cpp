@@ -70,7 +70,8 @@ void Following::check_listed_times(Now now, Ms listed_offset) {
 /// The calls that were waiting go out right behind the last part.
 void Following::repeat_next_part(Now now) {
   review_calls(now);
-  if (listed_.has_unsent()) send_part(now, listed_.take_part(part_bytes_));
+  const bool adds_calls = member_->hello->version >= protocol_version_of_repeated_calls;
+  if (listed_.has_unsent()) send_part(now, listed_.take_part(part_bytes_, adds_calls));
   if (listed_.has_unsent()) return;
   state_ = State::attached;
   for (auto& [number, call] : calls_) {

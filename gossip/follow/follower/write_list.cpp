@@ -56,6 +56,7 @@ void WriteList::add(Now now, const crdt::Incoming& record, Hlc release_at, Origi
 
 void WriteList::remove(Rows::iterator row) {
   drop_value(row->second);
+  calls_.erase(row->second.meta.hash);
   by_hash_.erase(row->second.meta.hash);
   rows_.erase(row);
 }
@@ -107,19 +108,23 @@ void WriteList::note_lost(Now now, std::uint64_t writes) {
               "may go on serving the old values of those keys; repeat the invalidations");
 }
 
-Repetition WriteList::take_part(std::size_t bytes) {
+Repetition WriteList::take_part(std::size_t bytes, bool adds_calls) {
   Repetition part;
   for (auto each = rows_.upper_bound(sent_); each != rows_.end(); ++each) {
     const Row& row = each->second;
-    const std::size_t size = repeated_record_bytes + content_bytes(row.value);
-    if (part.records.size() == limits::records_per_frame_max || (size > bytes && !part.records.empty()))
+    const bool adds_call = adds_calls && row.value && calls_.contains(row.meta.hash);
+    const std::size_t count = adds_call ? 2 : 1,
+                      size = count * (repeated_record_bytes + content_bytes(row.value));
+    if (part.records.size() + count > limits::records_per_frame_max ||
+        (size > bytes && !part.records.empty()))
       break;
-    if (row.value && !is_answered(row) && row.sent_to != Origin::none) {
+    if (row.value && (adds_call || !is_answered(row)) && row.sent_to != Origin::none) {
       if (part.sent_to != Origin::none && part.sent_to != row.sent_to) break;
       part.sent_to = row.sent_to;
     }
     bytes -= std::min(size, bytes);
     part.records.push_back({row.meta, row.value});
+    if (adds_call) part.records.push_back({calls_.at(row.meta.hash), row.value});
     sent_ = each->first;
   }
   return part;
@@ -129,8 +134,10 @@ void WriteList::on_part_answered(std::span<const crdt::Meta> records, Hlc stamp)
   for (const crdt::Meta& record : records) {
     const auto found = by_hash_.find(record.hash);
     if (found == by_hash_.end() || found->second->first > sent_) continue;  // A later write has the row.
-    found->second->second.meta = record;
-    if (record.deleted) drop_value(found->second->second);
+    Row& row = found->second->second;
+    if (row.value && !is_answered(row) && row.sent_to != Origin::none) calls_[record.hash] = row.meta;
+    row.meta = record;
+    if (record.deleted) drop_value(row);
   }
   const auto end = rows_.upper_bound(sent_);
   for (auto each = rows_.upper_bound(std::exchange(repeated_, sent_)); each != end; ++each)

@@ -35,8 +35,9 @@ class WriteList : Component {
   void shift_times(Ms by);
 
   [[nodiscard]] bool has_unsent() const { return !rows_.empty() && rows_.rbegin()->first > sent_; }
-  /// Returns the next unsent rows, of at most `bytes` unless there is only one.
-  [[nodiscard]] Repetition take_part(std::size_t bytes);
+  /// Returns the next unsent rows, of at most `bytes` unless there is only one. With `adds_calls`, the record
+  /// of an earlier repetition is followed by the unanswered call, if a member may have executed that too.
+  [[nodiscard]] Repetition take_part(std::size_t bytes, bool adds_calls);
   /// Called when the member has executed the last part taken. `records` are those that it made of the rows,
   /// and its neighbours have the whole part once they have its writes up to `stamp`.
   void on_part_answered(std::span<const crdt::Meta> records, Hlc stamp);
@@ -75,6 +76,7 @@ class WriteList : Component {
 
   Rows rows_;                                                  // Keyed by a sequence number.
   std::unordered_map<crdt::KeyHash, Rows::iterator> by_hash_;  // Never iterated.
+  std::map<crdt::KeyHash, crdt::Meta> calls_;  // The unanswered forms of answered rows with a `sent_to`.
   std::uint64_t last_row_ = 0;
   // The present member has answered the repetition of the rows up to `repeated_`, and was sent those up to
   // `sent_`.

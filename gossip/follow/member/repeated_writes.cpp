@@ -62,6 +62,12 @@ bool RepeatedWrites::may_be_stub_of(Now now, const crdt::Meta& held, const crdt:
          store_.wanted(held.hash, now.wall) == held.version();
 }
 
+bool RepeatedWrites::has_stub_of_call(Now now, const crdt::Incoming& set, Origin sent_to) {
+  const std::optional<crdt::Outgoing> held = store_.peek(set.meta.hash);
+  return held && held->meta.stamp.origin == sent_to && held->meta.stamp.hlc >= set.meta.as_of &&
+         may_be_stub_of(now, held->meta, set, sent_to);
+}
+
 bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_to,
                                       std::vector<crdt::Meta>& stored) {
   crdt::Meta& meta = set.meta;

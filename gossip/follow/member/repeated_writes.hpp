@@ -24,6 +24,9 @@ class RepeatedWrites : Component {
   /// the member that may have executed the set.
   [[nodiscard]] bool write_unanswered(Now now, crdt::Incoming set, Origin sent_to,
                                       std::vector<crdt::Meta>& stored);
+  /// Returns whether the store has only a stub of what may be the execution of `set` by `sent_to`. That record
+  /// beats the set's repetitions.
+  [[nodiscard]] bool has_stub_of_call(Now now, const crdt::Incoming& set, Origin sent_to);
 
  private:
   [[nodiscard]] bool may_be_stub_of(Now now, const crdt::Meta& held, const crdt::Incoming& set,

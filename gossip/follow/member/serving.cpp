@@ -160,7 +160,10 @@ void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetitio
   const crdt::OnBehalf on_behalf;
   FollowerUpdate update{.id = part.id, .outcome = Outcome::written};
   timers_.now(Timer::pump);
+  std::optional<crdt::KeyHash> previous;
   for (const crdt::Incoming& record : part.records) {
+    const bool is_added_call = std::exchange(previous, record.meta.hash) == record.meta.hash;
+    if (is_added_call && !repeated_.has_stub_of_call(now, record, part.sent_to)) continue;
     const bool keeps_time =
         record.meta.stamp.origin != follower.origin
             ? repeated_.merge_answered(now, record, update.notices)
