@@ -83,9 +83,13 @@ TEST_CASE("serving: a follower's hits keep its keys on the member through a floo
 
 TEST_CASE("serving: a member asks for hits when large values take none of its own room", "[follow]") {
   Served fleet;
-  for (int i = 0; i < 12; ++i) {
+  Setup larger = joining({&fleet.member});
+  larger.store.capacity_bytes = 16 << 20;
+  Wires::Node& writer = fleet.wires.add(larger);
+  fleet.wires.run(2s);
+  for (int i = 0; i < 4; ++i) {
     fleet.odd.heard.clear();
-    fleet.wires.set(fleet.neighbour, "large", std::string(300'000, 'v'));
+    fleet.wires.set(writer, std::to_string(i), std::string(2 << 20, 'v'));
     fleet.wires.run(500ms);
     REQUIRE(heard(fleet.odd, [](const Received& message) {
       const auto* const update = std::get_if<FollowerUpdate>(&message);
