@@ -89,8 +89,7 @@ class SCOPED_CAPABILITY Lock {
  public:
   explicit Lock(Lockable& mutex) ACQUIRE(mutex) : mutex_{mutex} { mutex_.lock(); }
   ~Lock() RELEASE() { mutex_.unlock(); }
-  Lock(const Lock&) = delete;
-  Lock& operator=(const Lock&) = delete;
+  Lock(Lock&&) = delete;
 
  private:
   Lockable& mutex_;
@@ -101,8 +100,7 @@ class SCOPED_CAPABILITY WaitableLock {
  public:
   explicit WaitableLock(Mutex& mutex) ACQUIRE(mutex) : lock_{mutex.mutex_} {}
   ~WaitableLock() RELEASE() {}  // NOLINT(modernize-use-equals-default): the attribute needs a body
-  WaitableLock(const WaitableLock&) = delete;
-  WaitableLock& operator=(const WaitableLock&) = delete;
+  WaitableLock(WaitableLock&&) = delete;
 
   void lock() ACQUIRE() { lock_.lock(); }
   void unlock() RELEASE() { lock_.unlock(); }

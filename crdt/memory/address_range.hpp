@@ -21,8 +21,7 @@ class AddressRange {
   explicit AddressRange(unsigned log2);
   /// The owner of a sparse range must have closed all that it opened.
   ~AddressRange();
-  AddressRange(const AddressRange&) = delete;
-  AddressRange& operator=(const AddressRange&) = delete;
+  AddressRange(AddressRange&&) = delete;
 
   /// The beginning of the range of 2^`log2` in which an address lies.
   [[nodiscard]] static std::byte* begin_of(const void* address, unsigned log2);

@@ -44,8 +44,7 @@ class EpochDomain {
   }
   /// Frees every retired object. No thread may read or retire any more.
   ~EpochDomain();
-  EpochDomain(const EpochDomain&) = delete;
-  EpochDomain& operator=(const EpochDomain&) = delete;
+  EpochDomain(EpochDomain&&) = delete;
 
   /// While a guard exists, no object that its thread could reach since the guard's construction is freed.
   /// Hold it briefly, because it delays the freeing of all memory that is retired meanwhile. Guards may nest.
@@ -72,8 +71,7 @@ class EpochDomain {
       else
         domain_.leave_slowly(entry_);
     }
-    Guard(const Guard&) = delete;
-    Guard& operator=(const Guard&) = delete;
+    Guard(Guard&&) = delete;
 
     /// Counts a hit of this thread. Returns a number for choosing a sample of the hits; see `golden_step`.
     std::uint32_t count_hit() const noexcept {  // NOLINT(modernize-use-nodiscard): the count is the point.

@@ -28,8 +28,7 @@ class alignas(64) Limbo {
   static constexpr std::size_t freed_per_added = 2;
 
   Limbo() = default;
-  Limbo(const Limbo&) = delete;
-  Limbo& operator=(const Limbo&) = delete;
+  Limbo(Limbo&&) = delete;
 
   /// Takes an object that new readers cannot reach any more. `alone`: no other thread calls this meanwhile.
   void add(Retired& what, Kind kind, std::size_t bytes, bool alone) noexcept;

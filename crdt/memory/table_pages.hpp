@@ -20,8 +20,7 @@ class TablePages {
 
   TablePages() = default;
   ~TablePages();
-  TablePages(const TablePages&) = delete;
-  TablePages& operator=(const TablePages&) = delete;
+  TablePages(TablePages&&) = delete;
 
   /// Returns zeroed memory, which the caller releases with `unmap_pages`, also after this object is gone.
   /// Returns null if the system has no addresses to spare.

@@ -34,8 +34,7 @@ class ThreadNumber {
    public:
     User() noexcept;
     ~User();
-    User(const User&) = delete;
-    User& operator=(const User&) = delete;
+    User(User&&) = delete;
   };
 
   /// After a fork, in the child, which has the calling thread alone: all other numbers are free there.

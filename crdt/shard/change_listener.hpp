@@ -30,8 +30,7 @@ class OnBehalf {
  public:
   explicit OnBehalf(bool is_for_other = true) : was_for_other_{std::exchange(is_for_other_, is_for_other)} {}
   ~OnBehalf() { is_for_other_ = was_for_other_; }
-  OnBehalf(const OnBehalf&) = delete;
-  OnBehalf& operator=(const OnBehalf&) = delete;
+  OnBehalf(OnBehalf&&) = delete;
 
   [[nodiscard]] static bool of_other() { return is_for_other_; }
 

@@ -24,8 +24,7 @@ class DroppedTables {
   ~DroppedTables() {
     visit_blocks([](const Block& block) { block.release(); });
   }
-  DroppedTables(const DroppedTables&) = delete;
-  DroppedTables& operator=(const DroppedTables&) = delete;
+  DroppedTables(DroppedTables&&) = delete;
 
   /// Allocates in advance, so that the next `add` cannot fail.
   void prepare() { dropped_.reserve(dropped_.size() + 1); }

@@ -14,8 +14,7 @@ class Raised {
  public:
   explicit Raised(std::atomic<bool>& flag) : flag_{flag} { flag_.store(true, std::memory_order_relaxed); }
   ~Raised() { flag_.store(false, std::memory_order_release); }
-  Raised(const Raised&) = delete;
-  Raised& operator=(const Raised&) = delete;
+  Raised(Raised&&) = delete;
 
  private:
   std::atomic<bool>& flag_;
@@ -51,8 +50,7 @@ class StoreCore::Hold {
   ~Hold() {
     if (is_locked_) release();
   }
-  Hold(const Hold&) = delete;
-  Hold& operator=(const Hold&) = delete;
+  Hold(Hold&&) = delete;
   Shard* operator->() const { return &shard_; }
   Shard& operator*() const { return shard_; }
 

@@ -26,8 +26,7 @@ struct Context {
 /// Gives a component of the engine access to the context, which outlives it.
 class Component {
  public:
-  Component(const Component&) = delete;
-  Component& operator=(const Component&) = delete;
+  Component(Component&&) = delete;
 
  protected:
   explicit Component(Context& context) : context_{context} {}

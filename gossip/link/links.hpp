@@ -164,8 +164,7 @@ template <typename T>
 class PerLink final : private LinkTable {
  public:
   explicit PerLink(Links& links) { links.attach(*this); }
-  PerLink(const PerLink&) = delete;
-  PerLink& operator=(const PerLink&) = delete;
+  PerLink(PerLink&&) = delete;
 
   [[nodiscard]] T& operator[](const Link& link) { return *slots_[link.slot]; }
   [[nodiscard]] const T& operator[](const Link& link) const { return *slots_[link.slot]; }

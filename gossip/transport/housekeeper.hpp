@@ -22,8 +22,7 @@ class Chore {
   explicit Chore(Work work);
   /// If the work function is running, waits for it to return.
   ~Chore();
-  Chore(const Chore&) = delete;
-  Chore& operator=(const Chore&) = delete;
+  Chore(Chore&&) = delete;
 
   /// Called around fork() by the forking thread. The child must not destroy the chores that it inherits, and
   /// its own chores get a new thread.

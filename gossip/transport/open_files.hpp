@@ -15,8 +15,7 @@ class OpenFiles {
    public:
     Change();
     ~Change();
-    Change(const Change&) = delete;
-    Change& operator=(const Change&) = delete;
+    Change(Change&&) = delete;
 
     /// Records `fd` so that a forked child closes it. Does nothing if `fd` is negative, or 2^20 or higher.
     void opened(int fd) const;

@@ -21,8 +21,7 @@ class SignalsBlocked {
     pthread_sigmask(SIG_BLOCK, &blocked, &before_);
   }
   ~SignalsBlocked() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-  SignalsBlocked(const SignalsBlocked&) = delete;
-  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
+  SignalsBlocked(SignalsBlocked&&) = delete;
 
  private:
   sigset_t before_{};
@@ -33,8 +32,7 @@ class CancellationDisabled {
  public:
   CancellationDisabled() { pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before_); }
   ~CancellationDisabled() { pthread_setcancelstate(before_, nullptr); }
-  CancellationDisabled(const CancellationDisabled&) = delete;
-  CancellationDisabled& operator=(const CancellationDisabled&) = delete;
+  CancellationDisabled(CancellationDisabled&&) = delete;
 
  private:
   int before_ = PTHREAD_CANCEL_ENABLE;

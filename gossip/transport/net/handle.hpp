@@ -43,8 +43,7 @@ class UvLoop {
     for (const int fd : files()) change.closed(fd);
     uv_loop_close(&loop_);
   }
-  UvLoop(const UvLoop&) = delete;
-  UvLoop& operator=(const UvLoop&) = delete;
+  UvLoop(UvLoop&&) = delete;
 
   /// Runs the loop until no handle is left. All handles must already be closing.
   void finish() {

@@ -28,8 +28,7 @@ class Resolver {
   explicit Resolver(std::function<void()> answered);
   /// Abandons the lookups in progress. Their threads keep the library loaded until they end.
   ~Resolver();
-  Resolver(const Resolver&) = delete;
-  Resolver& operator=(const Resolver&) = delete;
+  Resolver(Resolver&&) = delete;
 
   /// Starts resolving `seed` ("host:port"); an IP address is answered at once. A lookup may hang, so callers
   /// should retry. While it hangs, retries are ignored until an exponential back-off has elapsed.

@@ -12,8 +12,7 @@ namespace geolru::gossip::transport {
 /// Text that may hold a key. Its memory is overwritten when it is destroyed.
 struct WipedText {
   explicit WipedText(std::string content) : text{std::move(content)} {}
-  WipedText(const WipedText&) = delete;
-  WipedText& operator=(const WipedText&) = delete;
+  WipedText(WipedText&&) = delete;
   ~WipedText();
 
   std::string text;

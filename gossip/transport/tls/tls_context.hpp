@@ -46,8 +46,7 @@ class TlsContext {
  public:
   /// Loads the credentials. Throws std::invalid_argument, which names the unusable file and the remedy.
   TlsContext(const Security& security, std::string_view cluster);
-  TlsContext(const TlsContext&) = delete;
-  TlsContext& operator=(const TlsContext&) = delete;
+  TlsContext(TlsContext&&) = delete;
 
   /// Returns a new SSL object, or null if memory ran out. `findings` must outlive the object. First reloads
   /// the credential files if they have changed, or if `reread_pause` has passed since a reload failed.
