@@ -7,12 +7,9 @@
 #include "crdt/memory/address_range.hpp"
 
 namespace geolru::crdt {
-namespace {
 
 /// Addresses are mapped in runs of this size, or of one table. Pages cost nothing until they are used.
 constexpr std::size_t table_run_bytes = 32 * 1024 * 1024;
-
-}  // namespace
 
 TablePages::~TablePages() {
   if (left_ != 0) unmap_pages(next_, left_);

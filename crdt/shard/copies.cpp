@@ -1,12 +1,9 @@
 #include "crdt/shard/copies.hpp"
 
 namespace geolru::crdt {
-namespace {
 
 /// A review begins when the owners have not changed, and no value was handed over, for this long.
 constexpr Ms review_after{2'000};
-
-}  // namespace
 
 [[gnu::noinline]] void Copies::flip(Block& block) {
   block.set_copy(!block.is_copy());

@@ -5,15 +5,12 @@
 #include "gossip/core/address.hpp"
 
 namespace geolru::gossip {
-namespace {
 
 constexpr Ms seed_refresh{30'000};
 /// A lookup is repeated after this time without an answer, because the system's resolver can block for ever.
 constexpr Ms lookup_expiry{60'000};
 constexpr Backoff lookup_retry{Ms{400}, Ms{3'000}};
 constexpr Backoff doubt_retry{Ms{250}, Ms{3'000}};
-
-}  // namespace
 
 DnsCache::DnsCache(const std::vector<std::string>& seeds) {
   for (const std::string& seed : seeds) seeds_.try_emplace(seed);

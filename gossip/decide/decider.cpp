@@ -3,7 +3,6 @@
 #include <algorithm>
 
 namespace geolru::gossip {
-namespace {
 
 /// How long a key stays reserved for a caller that does not come back.
 constexpr Ms reservation_time{50};
@@ -17,8 +16,6 @@ constexpr std::size_t uploads_bytes_max = 4 * limits::value_bytes_max;
 /// Maximum bytes of all queued requests, each of which counts `queued_overhead` beyond its key and value.
 constexpr std::size_t queued_bytes_max = 16 * 1024 * 1024;
 constexpr std::size_t queued_overhead = 1024;
-
-}  // namespace
 
 bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link& link,
                   const crdt::Incoming& record) {

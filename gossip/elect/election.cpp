@@ -4,14 +4,11 @@
 #include <vector>
 
 namespace geolru::gossip {
-namespace {
 
 /// A neighbour keeps its keys for this long after its link has closed, because a duplicate link may be about
 /// to take its place.
 constexpr Ms relink_wait{50};
 constexpr Ms stream_check_interval{100};
-
-}  // namespace
 
 void Election::update(Now now, const Fitness& fitness) {
   const SteadyMs stalled_at = cluster_.stalls.last(now, Stalls::keys).from;

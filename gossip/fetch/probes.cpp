@@ -5,12 +5,9 @@
 #include <utility>
 
 namespace geolru::gossip {
-namespace {
 
 /// Maximum number of probes under way. Further misses send none.
 constexpr std::size_t probes_max = 256;
-
-}  // namespace
 
 void Probes::on_miss(Now now, crdt::KeyHash hash, const Question& question, std::span<const Source> order,
                      Ms radius) {

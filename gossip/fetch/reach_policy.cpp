@@ -4,7 +4,6 @@
 #include <chrono>
 
 namespace geolru::gossip {
-namespace {
 
 /// A fetch waits for another region while at least this share of the recent misses was found there.
 constexpr double share_worth_waiting = 0.75;
@@ -17,8 +16,6 @@ constexpr std::size_t kinds_max = 64;
 /// with optimistic averages, which would make each of these misses wait for another region.
 constexpr unsigned misses_when_frequent = 4;
 constexpr unsigned misses_counted_max = 256;
-
-}  // namespace
 
 /// Counts a miss of this kind of key. The Misra-Gries algorithm ("Finding repeated elements", 1982) limits
 /// `rows_` to the kinds that miss most often.

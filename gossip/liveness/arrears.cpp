@@ -3,14 +3,11 @@
 #include <algorithm>
 
 namespace geolru::gossip {
-namespace {
 
 constexpr Ms prompt_lag{1'000}, far_lag{5'000};
 /// A node that has only stalled reads its backlog within this time, and a witness reports again.
 constexpr Ms far_for{2'000};
 constexpr Ms in_step_for{10'000};
-
-}  // namespace
 
 void Arrears::on_report(Now now, const Link& witness) {
   if (late_.empty() || !is_good_neighbour(now, witness)) return;

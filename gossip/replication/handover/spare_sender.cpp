@@ -4,7 +4,6 @@
 #include <utility>
 
 namespace geolru::gossip {
-namespace {
 
 /// Writes from before the oldest checkpoint get no spare copy: by now it would have been evicted again.
 constexpr std::size_t checkpoints_max = 64;
@@ -12,8 +11,6 @@ constexpr std::size_t checkpoints_max = 64;
 constexpr std::size_t spares_offered_max = 1'024;
 /// Pause before an offer is tried again on a link whose window is full.
 constexpr Ms spare_retry_pause{5};
-
-}  // namespace
 
 SpareSender::SpareSender(Context& context, const Replica& replica, const Ownership& ownership)
     : Component{context}, replica_{replica}, ownership_{ownership} {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 namespace geolru::gossip {
-namespace {
 
 /// Maximum number of ended runs that a snapshot stands in for. A peer that awaits an older one stays cold.
 constexpr std::size_t runs_inherited_max = 256;
@@ -12,8 +11,6 @@ constexpr Ms witness_news_min{1'000};
 /// A withheld key is unavailable for this long after the start. It then counts as absent, because the member that
 /// would confirm it may never return.
 constexpr Ms unavailable_for{120'000};
-
-}  // namespace
 
 Restoration::Restoration(Context& context, Now now, ClusterState& cluster)
     : Component{context}, cluster_{cluster}, started_{now} {

@@ -4,7 +4,6 @@
 #include <utility>
 
 namespace geolru::gossip {
-namespace {
 
 constexpr Ms watch_interval{250};
 /// Unless it is cut off, a new member is heard of within this time.
@@ -15,8 +14,6 @@ constexpr std::size_t erases_per_tick_min = 25;
 /// On a strained line, the erases could raise the lag until it looks like another cut, with another sweep.
 constexpr std::size_t strained_slowdown = 4;
 constexpr std::size_t keys_per_step = 512;
-
-}  // namespace
 
 void RowSweep::on_tick(Now now) {
   if (now.steady >= watched_at_ + watch_interval) {

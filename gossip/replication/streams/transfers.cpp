@@ -5,12 +5,8 @@
 
 namespace geolru::gossip {
 
-namespace {
-
 /// Chunks are sent only while a link has fewer unsent bytes than this, so that new writes are not delayed.
 constexpr std::size_t backlog_bytes_max = 2 * limits::chunk_bytes_max;
-
-}  // namespace
 
 void Transfers::await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited) {
   const crdt::KeyHash hash = record.meta.hash;
