@@ -512,34 +512,30 @@ schema::Message::Which kind_of_payload(std::span<const std::byte> payload) {
 
 }  // namespace
 
-bool carries_registers(std::span<const std::byte> payload) {
-  try {
-    check_shape(payload);
-    const auto which = kind_of_payload(payload);
-    return which == schema::Message::RECORDS || which == schema::Message::FETCHED ||
-           which == schema::Message::CHUNK || which == schema::Message::CLAIM ||
-           which == schema::Message::HANDOVER || which == schema::Message::DECIDE_REQUEST ||
-           which == schema::Message::DECIDE_ANSWER;
-  } catch (const Malformed&) {
-    return false;
-  } catch (const kj::Exception&) {
-    return false;
-  }
+bool carries_registers(std::span<const std::byte> payload) try {
+  check_shape(payload);
+  const auto which = kind_of_payload(payload);
+  return which == schema::Message::RECORDS || which == schema::Message::FETCHED ||
+         which == schema::Message::CHUNK || which == schema::Message::CLAIM ||
+         which == schema::Message::HANDOVER || which == schema::Message::DECIDE_REQUEST ||
+         which == schema::Message::DECIDE_ANSWER;
+} catch (const Malformed&) {
+  return false;
+} catch (const kj::Exception&) {
+  return false;
 }
 
-Decoded decode(std::span<const std::byte> payload, const DecodeRules& rules) {
-  try {
-    Reading reading{rules};
-    Decoded decoded{decode_any(payload, reading)};
-    decoded.has_unknown_fields = reading.has_unknown_fields;
-    return decoded;
-  } catch (const Skipped& skipped) {
-    return skipped;
-  } catch (const Malformed& malformed) {
-    return Rejected{malformed.reason};
-  } catch (const kj::Exception& exception) {
-    return Rejected{std::string{"Cap'n Proto: "} + exception.getDescription().cStr()};
-  }
+Decoded decode(std::span<const std::byte> payload, const DecodeRules& rules) try {
+  Reading reading{rules};
+  Decoded decoded{decode_any(payload, reading)};
+  decoded.has_unknown_fields = reading.has_unknown_fields;
+  return decoded;
+} catch (const Skipped& skipped) {
+  return skipped;
+} catch (const Malformed& malformed) {
+  return Rejected{malformed.reason};
+} catch (const kj::Exception& exception) {
+  return Rejected{std::string{"Cap'n Proto: "} + exception.getDescription().cStr()};
 }
 
 }  // namespace geolru::gossip

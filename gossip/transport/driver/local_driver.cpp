@@ -41,20 +41,18 @@ void LocalDriver::forward_log() {
   }
 }
 
-SteadyMs LocalDriver::turn(SteadyMs period_start) noexcept {
-  try {
-    const Now now = clock_.read();
-    // The clock's cheap reading, coarse_now(), lags after a system suspend until on_tick() corrects it.
-    static_cast<void>(clock_.on_tick(now.steady, PeerMedian{}));
-    upkeep_.run({.steady = period_start, .wall = now.wall});
-    log_.join_if_idle();
-    const crdt::Lock lock{engine_mutex_};
-    if (now.steady >= engine_->deadline()) engine_->wake(clock_.read());
-    forward_log();
-    return std::min(upkeep_.due(), engine_->deadline());
-  } catch (const std::bad_alloc&) {
-    return period_start + sweep_period;
-  }
+SteadyMs LocalDriver::turn(SteadyMs period_start) noexcept try {
+  const Now now = clock_.read();
+  // The clock's cheap reading, coarse_now(), lags after a system suspend until on_tick() corrects it.
+  static_cast<void>(clock_.on_tick(now.steady, PeerMedian{}));
+  upkeep_.run({.steady = period_start, .wall = now.wall});
+  log_.join_if_idle();
+  const crdt::Lock lock{engine_mutex_};
+  if (now.steady >= engine_->deadline()) engine_->wake(clock_.read());
+  forward_log();
+  return std::min(upkeep_.due(), engine_->deadline());
+} catch (const std::bad_alloc&) {
+  return period_start + sweep_period;
 }
 
 }  // namespace geolru::gossip::transport

@@ -22,19 +22,17 @@ void fill(Answer& answer, const Lookup& lookup) {
   answer.problem = lookup.problem;
 }
 
-void resolve_seed(Answer& answer) noexcept {
-  try {
-    if (is_sibling_seed(answer.seed)) {
-      answer.addresses = find_siblings(answer.seed);
-      if (answer.addresses.empty()) answer.problem = "no process shares the port";
-      return;
-    }
-    const auto parsed = parse_host_port(answer.seed);
-    fill(answer, transport::look_up(parsed->host, parsed->port, false));
-  } catch (...) {
-    answer.addresses.clear();
-    answer.problem = "out of memory";  // This fits the small-string buffer, so it cannot throw.
+void resolve_seed(Answer& answer) noexcept try {
+  if (is_sibling_seed(answer.seed)) {
+    answer.addresses = find_siblings(answer.seed);
+    if (answer.addresses.empty()) answer.problem = "no process shares the port";
+    return;
   }
+  const auto parsed = parse_host_port(answer.seed);
+  fill(answer, transport::look_up(parsed->host, parsed->port, false));
+} catch (...) {
+  answer.addresses.clear();
+  answer.problem = "out of memory";  // This fits the small-string buffer, so it cannot throw.
 }
 
 /// Each lookup thread has a thread_local KeepsLoaded, so that its code stays mapped after dlclose(). This

@@ -184,17 +184,15 @@ TlsContext::Fingerprints TlsContext::fingerprints() const {
 
 /// Reloads the credential files if they have changed. During a rotation they may be missing or mismatched, so
 /// a failed load is retried at the next change, or after `reread_pause` in case the error was transient.
-void TlsContext::reload(SteadyMs now) {
-  try {
-    const Fingerprints found = fingerprints();
-    if (found == loaded_ && now < retry_at_) return;
-    loaded_ = found;
-    retry_at_ = now + reread_pause;
-    read_files();
-    retry_at_ = SteadyMs::max();
-  } catch (const std::exception& error) {
-    problem_ = error.what();
-  }
+void TlsContext::reload(SteadyMs now) try {
+  const Fingerprints found = fingerprints();
+  if (found == loaded_ && now < retry_at_) return;
+  loaded_ = found;
+  retry_at_ = now + reread_pause;
+  read_files();
+  retry_at_ = SteadyMs::max();
+} catch (const std::exception& error) {
+  problem_ = error.what();
 }
 
 SslPtr TlsContext::begin(TlsRole role, TlsFindings& findings, SteadyMs now) {
