@@ -69,4 +69,16 @@ class EvictionPolicy {
 [[nodiscard]] std::unique_ptr<EvictionPolicy> make_sieve();
 [[nodiscard]] std::unique_ptr<EvictionPolicy> make_s3fifo(const Index& index);
 
+inline std::unique_ptr<EvictionPolicy> EvictionPolicy::make(Eviction eviction, const Index& index) {
+  switch (eviction) {
+    case Eviction::lru:
+      return make_lru();
+    case Eviction::sieve:
+      return make_sieve();
+    case Eviction::s3fifo:
+      return make_s3fifo(index);
+  }
+  return nullptr;
+}
+
 }  // namespace geolru::crdt

@@ -3,6 +3,8 @@
 // calls.
 #pragma once
 
+#include <algorithm>
+
 #include "gossip/core/membership.hpp"
 #include "gossip/link/context.hpp"
 
@@ -23,8 +25,24 @@ class ClearLog : Component {
   }
 
  private:
-  void log_latest(Now now, crdt::KeyHash hash, const Words* follower);
-  [[nodiscard]] Words name_of_writer(Origin writer) const;
+  void log_latest(Now now, crdt::KeyHash hash, const Words* follower) {
+    const std::optional<crdt::Outgoing> clear = store_.peek(hash);
+    if (!clear) return;
+    const Stamp stamp = clear->meta.stamp;
+    const Words writer = follower != nullptr
+                             ? Words{name_of_writer(stamp.origin), ", for the follower ", *follower}
+                             : name_of_writer(stamp.origin);
+    const Ms age = std::max(store_.clock().last().ms() - stamp.hlc.ms(), Ms{0});
+    const std::string what = hash == crdt::clear_hash ? "the cache was cleared " : "database 0 was flushed ";
+    outbox_.log(now, Severity::info, Topic::cleared, what + writer.text(), what, age, " ago by ", writer);
+  }
+  [[nodiscard]] Words name_of_writer(Origin writer) const {
+    const auto named = [](const auto& node) { return Words{Quoted{node.name}, " in ", Quoted{node.region}}; };
+    if (writer == store_.self()) return Words{"this node, ", named(options_)};
+    if (const Member* const member = membership_.find(writer)) return named(*member);
+    if (const Link* const link = links_.with(writer)) return named(link->peer());
+    return Words{"the life ", writer};
+  }
 
   const Membership& membership_;
   std::uint64_t logged_;

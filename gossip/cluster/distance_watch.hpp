@@ -13,11 +13,32 @@ class DistanceWatch : Component {
   explicit DistanceWatch(Context& context) : Component{context} {}
 
   /// Called periodically. Logs the problem when it begins.
-  void on_tick(Now now);
-  void add_to(Health& health) const;
+  void on_tick(Now now) {
+    const std::optional<Words> text = problem();
+    if (text && !is_logged_)
+      outbox_.log(now, Severity::warning, Topic::neighbour_far, std::string_view{}, "neighbour_far: ", *text);
+    is_logged_ = text.has_value();
+  }
+  void add_to(Health& health) const {
+    if (const std::optional<Words> text = problem()) add_problem(health.problems, "neighbour_far", *text);
+  }
 
  private:
-  [[nodiscard]] std::optional<Words> problem() const;
+  [[nodiscard]] std::optional<Words> problem() const {
+    constexpr Ms neighbour_round_trip_max{20};
+    for (const auto& [origin, link] : links_.established()) {
+      if (!link->is_near() || link->clock.path_round_trip() <= neighbour_round_trip_max) continue;
+      return Words{"the round trip to ",
+                   Quoted{link->peer().name},
+                   " takes at least ",
+                   link->clock.path_round_trip(),
+                   ", although both nodes are in the region ",
+                   Quoted{options_.region},
+                   ", so misses and loads wait for that distance; give each site its own name in the option "
+                   "region or GEOLRU_REGION"};
+    }
+    return std::nullopt;
+  }
 
   bool is_logged_ = false;
 };

@@ -192,7 +192,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      " && cluster_.ownership.is_full()", ""),
     ("owners: and who has more room than this node", "gossip/cluster/ownership.cpp",
      " || peer->weight > capacity_of(store_.options());", ";"),
-    ("owners: writes go to all", "gossip/replication/streams/batch.cpp",
+    ("owners: writes go to all", "gossip/replication/streams/batch.hpp",
      "record.meta.as_of != record.meta.stamp.hlc && !record.is_written_here;", "true;"),
     ("leases: what was passed on may come of an owner that holds it", "gossip/fetch/leases_claimed.cpp",
      "request.or_same = claim.was_forwarded;", "request.or_same = false;"),

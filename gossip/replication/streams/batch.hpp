@@ -32,9 +32,29 @@ struct Batch {
   /// the key, so a full peer would discard the value unless it owns the key. Values written by `set` stay in,
   /// since any peer may have readers of the old value. So do values with a refresh time, which replace
   /// values that are being served, and kept values.
-  void leave_out_loads(const crdt::Owners& owners, const crdt::KeyRules& rules);
+  void leave_out_loads(const crdt::Owners& owners, const crdt::KeyRules& rules) {
+    for (std::size_t i = 0; i < records.size(); ++i) {
+      const crdt::Outgoing& record = records[i];
+      const bool is_load = record.meta.as_of != record.meta.stamp.hlc && !record.is_written_here;
+      if (!is_load || !record.block || record.block->attributes().refresh_after() ||
+          rules.keeps(record.block->key()))
+        continue;
+      if (for_full.empty()) for_full = records;
+      for_full[i].block = {};
+      for (const Origin owner : owners.ranked(record.meta.hash, owners.copies()))
+        omitted.push_back({.record = i, .owner = owner});
+    }
+  }
   /// Returns `for_full` with the values that `peer` owns restored, or nothing if `peer` owns none of them.
-  [[nodiscard]] std::vector<crdt::Outgoing> for_owner(Origin peer) const;
+  [[nodiscard]] std::vector<crdt::Outgoing> for_owner(Origin peer) const {
+    std::vector<crdt::Outgoing> own;
+    for (const Omitted& each : omitted) {
+      if (each.owner != peer) continue;
+      if (own.empty()) own = for_full;
+      own[each.record] = records[each.record];
+    }
+    return own;
+  }
 };
 
 }  // namespace geolru::gossip
