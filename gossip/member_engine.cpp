@@ -345,26 +345,10 @@ SteadyMs MemberEngine::deadline() const {
 
 // -- Other inputs ------------------------------------------------------------------------------------
 
-void MemberEngine::connected(Now now, LinkId link) {
-  if (Link* found = links_.find(link)) sessions_.on_connected(now, *found);
-}
-
-void MemberEngine::bound_to(LinkId link, const Address& local) {
-  if (Link* found = links_.find(link)) found->session.set_local(local);
-}
-
-void MemberEngine::sends_by(LinkId link, const std::string& congestion) {
-  if (Link* found = links_.find(link)) found->session.set_congestion(congestion);
-}
-
 void MemberEngine::disconnected(Now now, LinkId link, const std::string& reason) {
   if (Link* found = links_.find(link)) sessions_.on_disconnected(now, *found, reason);
   if (FollowerLinks::Follower* const follower = followers_.find(link)) followers_.close(now, *follower, {});
   settle(now);
-}
-
-void MemberEngine::refused_credentials(LinkId link) {
-  if (Link* found = links_.find(link)) found->session.on_credentials_refused();
 }
 
 void MemberEngine::heard(Now now, LinkId from) {

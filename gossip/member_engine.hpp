@@ -22,13 +22,21 @@ class MemberEngine final : public Engine, Component {
                 const std::string& problem) override {
     sessions_.on_resolved(now, name, addresses, problem);
   }
-  void connected(Now now, LinkId link) override;
-  void bound_to(LinkId link, const Address& local) override;
-  void sends_by(LinkId link, const std::string& congestion) override;
+  void connected(Now now, LinkId link) override {
+    if (Link* found = links_.find(link)) sessions_.on_connected(now, *found);
+  }
+  void bound_to(LinkId link, const Address& local) override {
+    if (Link* found = links_.find(link)) found->session.set_local(local);
+  }
+  void sends_by(LinkId link, const std::string& congestion) override {
+    if (Link* found = links_.find(link)) found->session.set_congestion(congestion);
+  }
   void lacks_descriptors(bool lacks) override { followers_.set_lacks_descriptors(lacks); }
   LinkId accepted(Now now, const Address& remote) override { return sessions_.on_accepted(now, remote); }
   void disconnected(Now now, LinkId link, const std::string& reason) override;
-  void refused_credentials(LinkId link) override;
+  void refused_credentials(LinkId link) override {
+    if (Link* found = links_.find(link)) found->session.on_credentials_refused();
+  }
   void heard(Now now, LinkId from) override;
   void receive(Now now, LinkId from, std::span<const std::byte> payload) override;
   void garbled(Now now, LinkId from, const std::string& reason) override;

@@ -223,10 +223,6 @@ void Dialer::ended(SteadyMs now, LinkId link, bool refused, bool were_credential
   lower_deadline(target->next);
 }
 
-void Dialer::failed(LinkId link, Reply reply) {
-  if (const auto target = target_of(link)) targets_.at(*target).reply = reply;
-}
-
 bool Dialer::are_seeds_silent() const {
   Reply clearest = Reply::other;
   for (const auto& [address, target] : targets_) {

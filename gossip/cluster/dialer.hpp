@@ -61,7 +61,9 @@ class Dialer {
   /// How a dial ended. A closed port shows that the peer has stopped, whereas silence may hide a running one.
   enum class Reply : std::uint8_t { other, silence, closed_port };
   /// Called before ended(), if the link was never established.
-  void failed(LinkId link, Reply reply);
+  void failed(LinkId link, Reply reply) {
+    if (const auto target = target_of(link)) targets_.at(*target).reply = reply;
+  }
   /// Returns true if some seed is silent, and no seed's port is closed.
   [[nodiscard]] bool are_seeds_silent() const;
   /// Returns the seed for which the link was dialled, or an empty string.

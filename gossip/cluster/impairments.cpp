@@ -17,14 +17,6 @@ void Impairments::on_round(Now now, bool has_copy) {
       : outbox_.log(now, Severity::info, Topic::stands_aside, "ends", "this member no longer stands aside");
 }
 
-void Impairments::on_emptying(Now now) {
-  relinks_by_ = has_good_neighbour(now) ? suspect_at(now.steady) : now.steady;
-}
-
-bool Impairments::has_good_neighbour(Now now) const {
-  return links_.any_established([&](const Link& link) { return is_good_neighbour(now, link); });
-}
-
 Impairments::Aside Impairments::aside(Now now) const {
   const Aside reason = relinks_by_                   ? Aside::emptied
                        : clock_watch_.is_wrong()     ? Aside::wrong_clock

@@ -25,7 +25,7 @@ class Impairments : Component {
   /// `has_copy` says whether a catch-up has completed since the store was last emptied.
   void on_round(Now now, bool has_copy);
   /// Called before this node closes its links and empties its store.
-  void on_emptying(Now now);
+  void on_emptying(Now now) { relinks_by_ = has_good_neighbour(now) ? suspect_at(now.steady) : now.steady; }
   [[nodiscard]] Arrears& arrears() { return arrears_; }
 
   [[nodiscard]] Aside aside(Now now) const;
@@ -39,7 +39,9 @@ class Impairments : Component {
   [[nodiscard]] std::vector<Address> refusing_seeds(Now now) const;
 
  private:
-  [[nodiscard]] bool has_good_neighbour(Now now) const;
+  [[nodiscard]] bool has_good_neighbour(Now now) const {
+    return links_.any_established([&](const Link& link) { return is_good_neighbour(now, link); });
+  }
 
   const ClusterView& view_;
   const Dialer& dialer_;

@@ -105,14 +105,6 @@ void Ownership::warn_of_large_zone(Now now) {
               "members evenly over the zones");
 }
 
-bool Ownership::has_draining_neighbour() const {
-  return links_.any_established([](const Link& link) { return link.roles.is_draining(); });
-}
-
-bool Ownership::are_keys_moving(Now now) const {
-  return now.steady - changed_at_ < timing::takeover_wait || neighbours_moving_keys() != 0;
-}
-
 std::size_t Ownership::neighbours_moving_keys() const {
   return static_cast<std::size_t>(std::ranges::count_if(
       links_.established(), [](const auto& entry) { return entry.second->roles.is_moving_keys(); }));

@@ -28,11 +28,15 @@ class Ownership : Component {
     update(now);
   }
   [[nodiscard]] bool is_draining() const { return is_draining_; }
-  [[nodiscard]] bool has_draining_neighbour() const;
+  [[nodiscard]] bool has_draining_neighbour() const {
+    return links_.any_established([](const Link& link) { return link.roles.is_draining(); });
+  }
   /// Returns true while a neighbour is handing over keys, or the owners changed so recently that nodes may
   /// disagree about them. New values must then also reach a key's former owner, because only that node knows
   /// whether the key was used recently.
-  [[nodiscard]] bool are_keys_moving(Now now) const;
+  [[nodiscard]] bool are_keys_moving(Now now) const {
+    return now.steady - changed_at_ < timing::takeover_wait || neighbours_moving_keys() != 0;
+  }
 
   /// Returns the members that own keys, sorted by origin. They are listed even if each owns every key, except
   /// with `copies` set to 0.

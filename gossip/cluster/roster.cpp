@@ -182,10 +182,6 @@ void Roster::new_incarnation(Now now) {
   write_self(now, false);
 }
 
-void Roster::renew_self_if_due(Now now) {
-  if (now.steady >= self_due_at_ || view_.membership.find(store_.self()) == nullptr) write_self(now, false);
-}
-
 void Roster::write_self(Now now, bool left, bool never_wrote) {
   // A record stamped by a wrong clock would be refused, or would advance the peers' hybrid clocks.
   if (clock_watch_.is_wrong()) return;

@@ -21,7 +21,9 @@ class Roster : Component {
   [[nodiscard]] WallMs began() const { return began_; }
   /// Writes and announces this node's membership record. Does nothing while this node's clock is wrong.
   void write_self(Now now, bool left, bool never_wrote = false);
-  void renew_self_if_due(Now now);
+  void renew_self_if_due(Now now) {
+    if (now.steady >= self_due_at_ || view_.membership.find(store_.self()) == nullptr) write_self(now, false);
+  }
   /// Returns the address at which other nodes can dial this node, or an empty string if none is known.
   [[nodiscard]] std::string own_address() const;
   /// Called when a link is established. Updates this node's address from the address that the peer sees.

@@ -7,10 +7,6 @@ namespace geolru::gossip {
 
 bool Topology::rank_small_cluster() { return view_.membership.size() <= members_short && rank_members(); }
 
-bool Topology::rank_members() {
-  return ingresses_.rank(view_.membership, store_.self(), is_dialable() ? options_.region : std::string{});
-}
-
 void Topology::on_tick(Now now) {
   // While a large cluster starts, its membership changes constantly, and each new ranking would open links to
   // different relays. So the ranking waits, for a limited time, until the membership stops changing.
@@ -32,10 +28,6 @@ bool Topology::take_review(Now now) {
   // A large cluster recomputes roles at most once a millisecond, since thousands of dials may fail at once.
   const bool is_too_soon = view_.membership.size() > members_short && now.steady == reviewed_at_;
   return !is_too_soon && std::exchange(is_review_due_, false);
-}
-
-void Topology::choose_ingresses(Now now) {
-  ingresses_.choose(now.steady, cut_regions_, [&](Origin member) { return standing(now, member); });
 }
 
 Role Topology::role_of(const Link& link) const {

@@ -34,7 +34,9 @@ class Topology : Component {
     reviewed_at_ = now.steady;
     is_review_due_ = false;
   }
-  void choose_ingresses(Now now);
+  void choose_ingresses(Now now) {
+    ingresses_.choose(now.steady, cut_regions_, [&](Origin member) { return standing(now, member); });
+  }
   void failed(Origin member, SteadyMs now) { ingresses_.failed(member, now); }
   [[nodiscard]] const Ingresses& ingresses() const { return ingresses_; }
 
@@ -47,7 +49,9 @@ class Topology : Component {
   [[nodiscard]] bool is_cut(const std::string& region) const { return cut_regions_.contains(region); }
 
  private:
-  bool rank_members();
+  bool rank_members() {
+    return ingresses_.rank(view_.membership, store_.self(), is_dialable() ? options_.region : std::string{});
+  }
   [[nodiscard]] bool is_dialable() const { return !options_.advertise.empty(); }
 
   const ClusterView& view_;

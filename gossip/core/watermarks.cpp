@@ -81,8 +81,6 @@ void Watermarks::keep_rows(Stays stays) {
   std::erase_if(ahead_, [&](const auto& row) { return !index_of(row.first); });
 }
 
-bool Watermarks::is_full() const { return stamps_.size() >= limits::digest_rows_max; }
-
 void Watermarks::note_member(Origin origin, bool is_abroad) {
   const auto index = index_of(origin);
   if (!index) return;

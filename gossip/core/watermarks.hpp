@@ -74,7 +74,7 @@ class Watermarks {
     return is_sorted && rows_.size() == stamps_.size() ? std::string_view{} : "each watermark has its row";
   }
 
-  [[nodiscard]] bool is_full() const;
+  [[nodiscard]] bool is_full() const { return stamps_.size() >= limits::digest_rows_max; }
   /// Records that the origin has been a member, so that its watermark is evicted after those of non-members.
   void note_member(Origin origin, bool is_abroad = false);
   [[nodiscard]] bool was_member(Origin origin) const;

@@ -266,10 +266,6 @@ void Calls::on_withdrawn(const Link& link) {
   }
 }
 
-void Calls::on_stall(Now now) {
-  for (auto& [id, call] : calls_) call.give_up_at = now.steady + call.terms.timeout;
-}
-
 bool Calls::on_confirmed(const Confirmed& confirmed) {
   const auto entry = calls_.find(confirmed.id);
   if (entry == calls_.end() || entry->second.state != State::confirming) return false;

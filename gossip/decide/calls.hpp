@@ -40,7 +40,9 @@ class Calls : Component {
   void on_withdrawn(const Link& link);
   /// Called when this node resumes after a stall. Restarts the calls' timeouts, because their answers may be
   /// waiting to be read.
-  void on_stall(Now now);
+  void on_stall(Now now) {
+    for (auto& [id, call] : calls_) call.give_up_at = now.steady + call.terms.timeout;
+  }
   /// Returns false if no call waits for this confirmation.
   bool on_confirmed(const Confirmed& confirmed);
   /// Called at Timer::calls, and with `has_changed` when links or deciders have changed.

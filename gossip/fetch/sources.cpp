@@ -219,8 +219,4 @@ void Sources::send_requests(Now now) {
   }
 }
 
-void Sources::on_timeout(LinkId source) {
-  if (const Link* link = links_.find(source)) has_timed_out_[*link] = true;
-}
-
 }  // namespace geolru::gossip

@@ -67,7 +67,9 @@ class Sources : Component {
   void ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer = false);
   void send_requests(Now now);
   void on_answer(const Link& link) { has_timed_out_[link] = false; }
-  void on_timeout(LinkId source);
+  void on_timeout(LinkId source) {
+    if (const Link* link = links_.find(source)) has_timed_out_[*link] = true;
+  }
 
  private:
   [[nodiscard]] std::vector<Source> rank_by_distance(Now now, crdt::Version version) const;

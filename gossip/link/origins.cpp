@@ -20,8 +20,6 @@ std::string_view Origins::check() const {
   return holds ? std::string_view{} : "each number is an origin's or free";
 }
 
-bool Origins::is_full() const { return numbers_.size() >= limits::digest_rows_max; }
-
 void Origins::add(const Stamps& updates) {
   const auto known = static_cast<std::ptrdiff_t>(numbers_.size());
   std::vector<Origin> unknown;

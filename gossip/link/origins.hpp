@@ -23,7 +23,7 @@ class Origins {
   /// Frees every number whose entry in `used` is false.
   void keep_only(const std::vector<bool>& used);
 
-  [[nodiscard]] bool is_full() const;
+  [[nodiscard]] bool is_full() const { return numbers_.size() >= limits::digest_rows_max; }
   /// Returns an exclusive upper bound on the numbers in use.
   [[nodiscard]] std::size_t end() const { return end_; }
   [[nodiscard]] const std::vector<std::pair<Origin, Number>>& by_origin() const { return numbers_; }

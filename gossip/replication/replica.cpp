@@ -169,10 +169,6 @@ void Replica::advance_own_to(Now now, Hlc at) {
   if (!is_quarantined()) watermarks_.advance(store_.self(), at, now.steady);
 }
 
-void Replica::advance_own_to_last_write(Now now) {
-  watermarks_.advance(store_.self(), store_.newest(store_.self()), now.steady);
-}
-
 void Replica::keep_uncovered(Now now) {
   if (now.steady - store_updated_at_ < timing::store_update_interval) return;
   store_updated_at_ = now.steady;

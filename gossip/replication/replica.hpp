@@ -111,7 +111,9 @@ class Replica : Component {
   /// Called when this node's clock is found wrong, after which its own watermark stops advancing. Raises that
   /// watermark to the last local write. Otherwise, once a peer had forgotten that write, this node would
   /// appear to have missed it.
-  void advance_own_to_last_write(Now now);
+  void advance_own_to_last_write(Now now) {
+    watermarks_.advance(store_.self(), store_.newest(store_.self()), now.steady);
+  }
   /// Called every round. Tells the store up to which stamp this node has all writes of each origin. The store
   /// drops newer stubs (versions without a value) last, because losing one can force a resync.
   void keep_uncovered(Now now);

@@ -23,10 +23,6 @@ BlockWriter::BlockWriter(const Sink& sink, std::uint32_t version)
   sink_(std::string{magic}.append(reinterpret_cast<const char*>(&version), sizeof version));
 }
 
-void BlockWriter::end_block() {
-  if (used_ != sizeof(std::uint32_t)) write_block();
-}
-
 void BlockWriter::finish() {
   end_block();
   write_block();

@@ -42,7 +42,9 @@ class BlockWriter {
   }
   [[nodiscard]] bool is_full() const { return used_ >= block_bytes_target; }
   /// Passes the block to the sink, unless it is empty.
-  void end_block();
+  void end_block() {
+    if (used_ != sizeof(std::uint32_t)) write_block();
+  }
   /// Ends the last block and the file.
   void finish();
 

@@ -130,7 +130,9 @@ class Waiters : Component {
   void ask(const Question& question, Hlc write);
   void request_watermark(const Stamp& write);
   void send_watermark(const Link& link);
-  void send(Link& link, const Message& message);
+  void send(Link& link, const Message& message) {
+    if (outbox_.can_send(link, Priority::control)) outbox_.send(link, message);
+  }
 
   const ClusterState& cluster_;
   Replication& replication_;

@@ -46,10 +46,6 @@ void Waiters::request_watermark(const Stamp& write) {
   }
 }
 
-void Waiters::send(Link& link, const Message& message) {
-  if (outbox_.can_send(link, Priority::control)) outbox_.send(link, message);
-}
-
 void Waiters::send_watermark(const Link& link) {
   replication_.sender.request_watermark(link);
   round_.has_answers = is_due_ = true;

@@ -60,7 +60,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "link.clock.last_ping_at() - *sent.ended_at >= Ms{10'000});"),
     ("pushes: the peer answers their end", "gossip/replication/streams/sender_scans.cpp",
      "end.answer = scans_[link].kind == CatchUpKind::push || ", "end.answer = "),
-    ("pushes: one whose end was never sent is made again", "gossip/replication/repair/push_history.cpp",
+    ("pushes: one whose end was never sent is made again", "gossip/replication/repair/push_history.hpp",
      "if (!in_flight_[link].ended_at) in_flight_[link] = {};",
      "if (!in_flight_[link].ended_at) in_flight_[link] = {.is_push = in_flight_[link].is_push};"),
     ("pushes: their link is needed until they are answered", "gossip/session/roles.cpp",
@@ -109,7 +109,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "  in_flight_[link].ended_at = now.steady;\n"
      "  delivered_[link.peer().origin].orphans = in_flight_[link].orphans;\n"),
     ("pushes: orphan writes are pushed again if the stream stopped before its end",
-     "gossip/replication/repair/push_history.cpp",
+     "gossip/replication/repair/push_history.hpp",
      "if (!in_flight_[link].ended_at) in_flight_[link] = {};",
      "if (!in_flight_[link].ended_at) in_flight_[link].is_push = false;"),
     ("pushes: orphan writes that arrived during the scan do not count as sent",

@@ -151,7 +151,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "  run_->up_to = std::max(run_->up_to, settled(now));\n", ""),
     ("watermarks: only over changes found after the tick", "gossip/replication/streams/sender.cpp",
      "? round_.heads[shard]", "? stream.cursor.next[shard]"),
-    ("refusal: nothing later of the stream is taken", "gossip/replication/streams/receiver.cpp",
+    ("refusal: nothing later of the stream is taken", "gossip/replication/streams/receiver.hpp",
      " || streams_[link].refused == stream;", ";"),
     ("refusal: the sender retries", "gossip/replication/streams/sender.cpp",
      "streams_[link].resume_at = now.steady + timing::refusal_retry.after(streams_[link].refusals++);", ""),

@@ -59,10 +59,6 @@ std::uint64_t Digests::on_hello_sent(const Link& link) {
   return states_[link].hello_origins->hash;
 }
 
-void Digests::on_hello(const Link& link, std::uint64_t origins_hash) {
-  if (origins_hash != states_[link].hello_origins->hash) states_[link].hello_origins.reset();
-}
-
 bool Digests::on_digest(Now now, Link& link, const Digest& digest) {
   DigestState& state = states_[link];
   if (!digest.known.empty()) {

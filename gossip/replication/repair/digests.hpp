@@ -28,7 +28,9 @@ class Digests : Component {
   [[nodiscard]] std::uint64_t on_hello_sent(const Link& link);
   /// Called with the peer's hash of the origins that it knows. If both nodes know the same origins, their
   /// first digests list the watermarks by position, without the origins' ids.
-  void on_hello(const Link& link, std::uint64_t origins_hash);
+  void on_hello(const Link& link, std::uint64_t origins_hash) {
+    if (origins_hash != states_[link].hello_origins->hash) states_[link].hello_origins.reset();
+  }
   /// Records the peer's watermarks and GC horizons in `link.progress`. Returns false if the digest lists
   /// watermarks by position although the two nodes have no agreed list of origins.
   [[nodiscard]] bool on_digest(Now now, Link& link, const Digest& digest);

@@ -99,10 +99,6 @@ bool Invitations::has_detour(Now now, Origin writer) const {
   return absence.is_quiet() && silence < absence && !silence.is_lost();
 }
 
-bool Invitations::has_news(const Link& link, Origin writer) const {
-  return link.progress.watermarks().find(writer) > cluster_.watermarks.of(writer);
-}
-
 /// A writer of which no detour has brought news is left to anti-entropy, unless that is paused.
 bool Invitations::is_wanted(Now now, const Member& writer) const {
   if (!cluster_.inflow.absence_of(now, writer.origin).is_quiet()) return false;

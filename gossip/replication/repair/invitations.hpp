@@ -32,7 +32,9 @@ class Invitations : Component {
   [[nodiscard]] bool is_wanted(Now now, const Member& writer) const;
   [[nodiscard]] bool has_detour(Now now, Origin writer) const;
   [[nodiscard]] bool has_proxy(Now now, const Link& link, Origin writer) const;
-  [[nodiscard]] bool has_news(const Link& link, Origin writer) const;
+  [[nodiscard]] bool has_news(const Link& link, Origin writer) const {
+    return link.progress.watermarks().find(writer) > cluster_.watermarks.of(writer);
+  }
   [[nodiscard]] Link* source_for(Now now, const Member& writer);
   [[nodiscard]] bool may_add_to_backlog(Now now, const Link& link, Origin writer) const;
 

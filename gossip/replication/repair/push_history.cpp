@@ -14,10 +14,6 @@ void PushHistory::on_end_sent(Now now, const Link& link) {
   in_flight_[link].shares_ping = link.clock.last_ping_at() == now.steady;
 }
 
-void PushHistory::on_stopped(const Link& link) {
-  if (!in_flight_[link].ended_at) in_flight_[link] = {};
-}
-
 void PushHistory::on_refused(const Link& link) {
   if (const auto it = delivered_.find(link.peer().origin); it != delivered_.end()) it->second.orphans.clear();
   in_flight_[link].orphans.clear();

@@ -36,7 +36,9 @@ class PushHistory {
   /// Called just before the last heartbeat of the catch-up is sent.
   void on_end_sent(Now now, const Link& link);
   /// Called when the stream is stopped. Forgets an unfinished catch-up, as the peer will never confirm it.
-  void on_stopped(const Link& link);
+  void on_stopped(const Link& link) {
+    if (!in_flight_[link].ended_at) in_flight_[link] = {};
+  }
   /// Called when the peer refuses a record. Stops counting the last catch-up's writes as delivered.
   void on_refused(const Link& link);
   /// Called when the peer echoes the heartbeat sent at `sent_at`, which confirms all earlier messages.

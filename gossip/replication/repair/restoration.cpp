@@ -290,10 +290,6 @@ bool Restoration::may_release_for(const Link& link) const {
   return link.progress.watermarks().find(run) < store_.newest(run);
 }
 
-bool Restoration::take_news_for(const Link& link) {
-  return is_unconfirmed(link) && std::exchange(peers_[link].told, revision_) != revision_;
-}
-
 bool Restoration::take_request_to(Now now, const Link& link) {
   Peer& peer = peers_[link];
   if (!unconfirmed_ || peer.revision == peer.merged || now.steady < peer.not_before) return false;

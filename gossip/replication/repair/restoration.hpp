@@ -70,7 +70,9 @@ class Restoration : Component {
   [[nodiscard]] bool may_release_for(const Link& link) const;
   /// Returns true if the peer is unconfirmed, and has not been told that this node's testimony has changed.
   /// The caller must then send it a digest.
-  [[nodiscard]] bool take_news_for(const Link& link);
+  [[nodiscard]] bool take_news_for(const Link& link) {
+    return is_unconfirmed(link) && std::exchange(peers_[link].told, revision_) != revision_;
+  }
   /// Returns true if this node is unconfirmed, and the peer's testimony has changed since the last catch-up
   /// from it. The caller must then request another catch-up.
   [[nodiscard]] bool take_request_to(Now now, const Link& link);

@@ -37,10 +37,6 @@ void Resync::resume(Now now, const Link& link) {
   outbox_.log(now, Severity::info, Topic::resync, link, "go on with the resync with ", name_of(link));
 }
 
-void Resync::on_resume_token() {
-  if (!run_->ending) keep_confirmations();
-}
-
 void Resync::keep_confirmations() {
   run_->has_advanced = true;
   crdt::ConfirmingRanges& confirmed = run_->confirmed;

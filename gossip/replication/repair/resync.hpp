@@ -45,7 +45,9 @@ class Resync : Component {
   void resume(Now now, const Link& link);
   /// Called when all records up to a resume token have arrived. The entries that the peer has confirmed so
   /// far then stay confirmed if the link is lost.
-  void on_resume_token();
+  void on_resume_token() {
+    if (!run_->ending) keep_confirmations();
+  }
   /// Called when the peer restarts its scan. Values that it confirmed earlier may have been overwritten since.
   void on_scan_restarted();
   /// Called when the link is lost or the peer stops the stream. Keeps the resync if it has a resume token.

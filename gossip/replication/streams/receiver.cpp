@@ -44,10 +44,6 @@ Verdict Receiver::on_digest(Now now, Link& link, const Digest& digest) {
   return Ok{};
 }
 
-bool Receiver::skips(const Link& link, std::uint32_t stream) const {
-  return stream < link.streams.in_stream() || streams_[link].refused == stream;
-}
-
 void Receiver::refuse(Now now, Link& link, std::uint32_t stream, const Stamp& stamp) {
   ++stats_.refused_stamps;
   streams_[link].refused = stream;

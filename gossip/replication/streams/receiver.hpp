@@ -66,7 +66,9 @@ class Receiver : Component {
     bool receipt_due = false;  // Records have arrived since the last receipt.
   };
 
-  [[nodiscard]] bool skips(const Link& link, std::uint32_t stream) const;
+  [[nodiscard]] bool skips(const Link& link, std::uint32_t stream) const {
+    return stream < link.streams.in_stream() || streams_[link].refused == stream;
+  }
   [[nodiscard]] Verdict merge(Now now, Link& link, const ReceivedRecords& received);
   void count(crdt::Applied applied);
   void refuse(Now now, Link& link, std::uint32_t stream, const Stamp& stamp);
