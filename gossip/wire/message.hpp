@@ -1,6 +1,7 @@
 // gossip/wire/message.hpp – the messages between nodes, as plain values. Only the codec sees Cap'n Proto.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -14,9 +15,9 @@
 #include "crdt/shard/use_order.hpp"
 #include "crdt/stamps.hpp"
 #include "crdt/store/audit.hpp"
+#include "crdt/store/listing.hpp"
 #include "gossip/wire/decide_messages.hpp"
 #include "gossip/wire/follower_messages.hpp"
-#include "gossip/wire/key_lists.hpp"
 
 namespace geolru::gossip {
 
@@ -54,6 +55,8 @@ inline constexpr std::uint32_t protocol_version_of_deciders = 7;
 inline constexpr std::uint32_t protocol_version_of_spares = 7;
 /// The first protocol version with Acknowledgements.
 inline constexpr std::uint32_t protocol_version_of_acknowledgements = 7;
+/// The first protocol version with ListKeys and KeyList.
+inline constexpr std::uint32_t protocol_version_of_key_lists = 7;
 /// The first protocol version that reads Records and Fetched when they are packed.
 inline constexpr std::uint32_t protocol_version_of_packed_records = 7;
 /// The first protocol version in which a link can be compressed.
@@ -476,6 +479,24 @@ struct CatchUpNotice {
   std::uint32_t round_bytes = 0;  ///< The bytes that the catch-up has brought in the last round.
   /// To a writer: the sender copies from a neighbour, so another member of its region should be the relay.
   bool declines = false;
+};
+
+/// Maximum number of keys that a ListKeys asks for.
+inline constexpr std::size_t listed_keys_max = 2'048;
+
+/// Asks for one page of the keys that the receiver serves. The receiver keeps no state between pages.
+struct ListKeys {
+  std::uint64_t id = 0;
+  std::uint64_t position = 0;  ///< 0, or the `next` of the receiver's previous page.
+  std::uint32_t count = 1;     ///< From 1 to `listed_keys_max`.
+  std::string prefix = {};
+};
+
+/// Answers the ListKeys with the same id. A page may be empty before the end.
+struct KeyList {
+  std::uint64_t id = 0;
+  std::uint64_t next = 0;  ///< 0 after the last page.
+  std::vector<crdt::Listed> entries = {};
 };
 
 using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,
