@@ -2,6 +2,14 @@
 
 namespace geolru::crdt {
 
+template <typename Time>
+static void lift_atomic(std::atomic<Time>& time, Time to) {
+  Time last = time.load(std::memory_order_relaxed);
+  while (last < to &&
+         !time.compare_exchange_weak(last, to, std::memory_order_acq_rel, std::memory_order_relaxed)) {
+  }
+}
+
 Hlc HybridClock::tick(WallMs wall) {
   std::uint64_t last = last_.load(std::memory_order_relaxed);
   std::uint64_t next = 0;
@@ -10,7 +18,7 @@ Hlc HybridClock::tick(WallMs wall) {
     next = std::max(last + 1, Hlc::at(wall).raw);
     next += next & 1;
   } while (!last_.compare_exchange_weak(last, next, std::memory_order_acq_rel, std::memory_order_relaxed));
-  lift_ms(Hlc{next}.ms());
+  lift_atomic(last_ms_, Hlc{next}.ms());
   return Hlc{next};
 }
 
@@ -21,18 +29,8 @@ std::optional<AdmittedHlc> HybridClock::admit(Hlc remote, WallMs wall) {
 }
 
 void HybridClock::lift(Hlc to) {
-  std::uint64_t last = last_.load(std::memory_order_relaxed);
-  while (last < to.raw &&
-         !last_.compare_exchange_weak(last, to.raw, std::memory_order_acq_rel, std::memory_order_relaxed)) {
-  }
-  lift_ms(to.ms());
-}
-
-void HybridClock::lift_ms(WallMs to) {
-  WallMs last = last_ms_.load(std::memory_order_relaxed);
-  while (last < to &&
-         !last_ms_.compare_exchange_weak(last, to, std::memory_order_acq_rel, std::memory_order_relaxed)) {
-  }
+  lift_atomic(last_, to.raw);
+  lift_atomic(last_ms_, to.ms());
 }
 
 }  // namespace geolru::crdt

@@ -63,8 +63,6 @@ class HybridClock {
   [[nodiscard]] Ms drift_max() const { return drift_max_; }
 
  private:
-  void lift_ms(WallMs to);
-
   // Invariant: neither ever decreases, but by restart(). Apart, since every write changes the one and every
   // read looks at the other.
   alignas(64) std::atomic<std::uint64_t> last_{0};

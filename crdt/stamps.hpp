@@ -19,12 +19,9 @@ using Stamps = std::vector<std::pair<Origin, Hlc>>;
 }
 /// Raises the entry of `origin` to at least `to`, adding it where it is missing.
 inline void raise_stamp(Stamps& stamps, Origin origin, Hlc to) {
-  const auto it = std::ranges::lower_bound(stamps, origin, {}, &Stamps::value_type::first);
-  if (it == stamps.end() || it->first != origin) {
-    stamps.insert(it, {origin, to});
-  } else {
-    it->second = std::max(it->second, to);
-  }
+  auto it = std::ranges::lower_bound(stamps, origin, {}, &Stamps::value_type::first);
+  if (it == stamps.end() || it->first != origin) it = stamps.insert(it, {origin, to});
+  it->second = std::max(it->second, to);
 }
 
 }  // namespace geolru::crdt
