@@ -16,13 +16,6 @@ MemberEngine::MemberEngine(EngineOptions options, crdt::Store& store, Now now)
                      replication_.spare_keeper.schedule();
                      timers_.now(Timer::fetches);  // A fetch may be waiting for the value.
                    }},
-      fetcher_{*state_,
-               replication_.replica,
-               cluster_,
-               leases_,
-               replication_.transfers,
-               replication_.sender,
-               std::bind_front(&FetchServer::on_region_searched, &fetch_server_)},
       sessions_{*state_, now, cluster_, replication_, leases_, fetcher_, fetch_server_},
       incarnation_{*state_, now, cluster_, replication_, sessions_},
       serving_{*state_,  store,     replication_.replica, followers_, leases_,

@@ -114,7 +114,9 @@ class MemberEngine final : public Engine, Component {
   ClearLog& clear_log_ = state_->clear_log;
   Replication replication_;
   Leases leases_{*state_, replication_.replica, cluster_, replication_.transfers, replication_.sender};
-  Fetcher fetcher_;
+  Fetcher fetcher_ =
+      Fetcher(*state_, replication_.replica, cluster_, leases_, replication_.transfers, replication_.sender,
+              std::bind_front(&FetchServer::on_region_searched, &fetch_server_));
   FetchServer fetch_server_{*state_, replication_.replica, cluster_.ownership, replication_.transfers,
                             fetcher_};
   Sessions sessions_;
