@@ -44,8 +44,7 @@ class Core {
   Core(const Options& options, const crdt::StoreOptions& store_options, crdt::Origin origin,
        gossip::Port& its_port, std::uint64_t seed);
   virtual ~Core() = default;
-  Core(const Core&) = delete;
-  Core& operator=(const Core&) = delete;
+  Core(Core&&) = delete;
 
   /// Called after each write to the store that has bypassed the engine.
   virtual void on_write(const crdt::Written& written) = 0;

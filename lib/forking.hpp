@@ -24,8 +24,7 @@ class ForkRegistration {
   /// registration.
   ForkRegistration(void (*disown)(void* object), void* object);
   ~ForkRegistration();
-  ForkRegistration(const ForkRegistration&) = delete;
-  ForkRegistration& operator=(const ForkRegistration&) = delete;
+  ForkRegistration(ForkRegistration&&) = delete;
 
  private:
   static void before();

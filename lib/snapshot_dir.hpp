@@ -30,8 +30,7 @@ class SnapshotDir {
   /// read-only disk is only logged.
   explicit SnapshotDir(const Options& options);
   ~SnapshotDir() { unlock(); }
-  SnapshotDir(const SnapshotDir&) = delete;
-  SnapshotDir& operator=(const SnapshotDir&) = delete;
+  SnapshotDir(SnapshotDir&&) = delete;
 
   /// Takes the lines about the progress of a load or save, while it runs.
   using Report = std::function<void(gossip::Log)>;

@@ -47,8 +47,7 @@ class WriteThrottle {
       const std::size_t bytes = std::exchange(bytes_, 0);
       if (bytes >= large_bytes) throttle_.copying_.fetch_sub(bytes, std::memory_order_relaxed);
     }
-    Permit(const Permit&) = delete;
-    Permit& operator=(const Permit&) = delete;
+    Permit(Permit&&) = delete;
 
    private:
     WriteThrottle& throttle_;

@@ -24,8 +24,7 @@ class Scheduler::Polling {
     --scheduler_.polling_;
     if (scheduler_.is_stopping_) scheduler_.changed_.notify_all();
   }
-  Polling(const Polling&) = delete;
-  Polling& operator=(const Polling&) = delete;
+  Polling(Polling&&) = delete;
 
   /// Returns how many jobs of `scheduler` the calling thread is polling, one within another.
   [[nodiscard]] static std::size_t on_this_thread(const Scheduler& scheduler) {

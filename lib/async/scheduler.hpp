@@ -78,8 +78,7 @@ class Scheduler::Job : public Waker {
  public:
   explicit Job(Scheduler& scheduler) : scheduler_{scheduler.shared_from_this()} {}
   virtual ~Job() = default;
-  Job(const Job&) = delete;
-  Job& operator=(const Job&) = delete;
+  Job(Job&&) = delete;
 
   /// Has a thread of the scheduler poll the job. See `require_thread`.
   void wake() noexcept final;

@@ -43,8 +43,7 @@ class Turns {
         next.waker_.wake();
       }
     }
-    Turn(const Turn&) = delete;
-    Turn& operator=(const Turn&) = delete;
+    Turn(Turn&&) = delete;
 
     [[nodiscard]] bool is_granted() const {
       const crdt::Lock lock{turns_.mutex_};

@@ -24,8 +24,7 @@ class Waits {
       const crdt::Lock lock{waits_.mutex_};
       waits_.all_.erase(place_);
     }
-    Wait(const Wait&) = delete;
-    Wait& operator=(const Wait&) = delete;
+    Wait(Wait&&) = delete;
 
     /// Returns true until the answer has come or end_all() was called.
     [[nodiscard]] bool is_pending() const {

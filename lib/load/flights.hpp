@@ -45,8 +45,7 @@ class Flight {
    public:
     Sharer(Flight& flight, Waker& waker);
     ~Sharer();
-    Sharer(const Sharer&) = delete;
-    Sharer& operator=(const Sharer&) = delete;
+    Sharer(Sharer&&) = delete;
 
     /// Called in a forked child, which must not take the flight's lock.
     void abandon() { flight_ = nullptr; }
@@ -92,8 +91,7 @@ class Leading {
  public:
   Leading();
   ~Leading();
-  Leading(const Leading&) = delete;
-  Leading& operator=(const Leading&) = delete;
+  Leading(Leading&&) = delete;
 
   /// The flight must outlive this object.
   void add(Flight& flight) { flight.next_led_ = std::exchange(first_, &flight); }
@@ -117,8 +115,7 @@ class Waiting {
   /// calling thread, directly or through other flights.
   explicit Waiting(const Flight& flight);
   ~Waiting();
-  Waiting(const Waiting&) = delete;
-  Waiting& operator=(const Waiting&) = delete;
+  Waiting(Waiting&&) = delete;
 
  private:
   friend class Leading;

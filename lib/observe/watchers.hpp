@@ -39,8 +39,7 @@ class Watcher {
   };
 
   Watcher(Watch watch, Callback callback, Hooks hooks);
-  Watcher(const Watcher&) = delete;
-  Watcher& operator=(const Watcher&) = delete;
+  Watcher(Watcher&&) = delete;
 
   /// Starts the thread. Throws std::system_error.
   void start();
@@ -85,8 +84,7 @@ class Watchers final : crdt::ChangeListener {
  public:
   Watchers(crdt::CallerStore& store, gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
   ~Watchers() { stop_all(); }
-  Watchers(const Watchers&) = delete;
-  Watchers& operator=(const Watchers&) = delete;
+  Watchers(Watchers&&) = delete;
 
   /// Starts a watch. It receives every change that begins after this call has returned.
   [[nodiscard]] std::shared_ptr<Watcher> add(Watch watch, Watcher::Callback callback);

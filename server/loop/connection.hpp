@@ -33,9 +33,7 @@ union Stream {
 class Connection final : private Transport {
  public:
   Connection(Server& server, ClientId id, bool is_tcp);
-  Connection(const Connection&) = delete;
-  Connection& operator=(const Connection&) = delete;
-  ~Connection() = default;
+  Connection(Connection&&) = delete;
 
   /// Accepts the next client of `listener`. `tls` is null for a plain connection.
   void accept(uv_stream_t& listener, const TlsContext* tls);

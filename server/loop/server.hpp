@@ -27,8 +27,7 @@ struct Sockets {
   /// Replaces each port 0 in `settings` by the port that was picked. Throws std::system_error.
   explicit Sockets(Settings& settings);
   ~Sockets() { remove_local_path(); }
-  Sockets(const Sockets&) = delete;
-  Sockets& operator=(const Sockets&) = delete;
+  Sockets(Sockets&&) = delete;
 
   /// Listens on the Unix socket, if there is one.
   void open_local(const Settings& settings);
@@ -46,8 +45,7 @@ class Server {
  public:
   Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsContext> tls);
   ~Server();
-  Server(const Server&) = delete;
-  Server& operator=(const Server&) = delete;
+  Server(Server&&) = delete;
 
   /// Serves clients until SIGTERM or SIGINT, and then until their pending requests are answered.
   void run();

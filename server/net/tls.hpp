@@ -29,8 +29,7 @@ class TlsStream {
  public:
   /// All ciphertext for the client is appended to `outgoing`.
   TlsStream(const TlsContext& context, Buffer& outgoing);
-  TlsStream(const TlsStream&) = delete;
-  TlsStream& operator=(const TlsStream&) = delete;
+  TlsStream(TlsStream&&) = delete;
 
   /// Appends the client's data to `plaintext`. Returns false if the client has ended the stream. Throws
   /// std::runtime_error if the handshake fails or a record is invalid.

@@ -28,8 +28,7 @@ class Overlap {
   Overlap(Node& node, Caller& caller, Waits& waits, Fetches& fetches, Buffer& replies)
       : node_{node}, caller_{caller}, waits_{waits}, fetches_{fetches}, replies_{replies} {}
   ~Overlap();
-  Overlap(const Overlap&) = delete;
-  Overlap& operator=(const Overlap&) = delete;
+  Overlap(Overlap&&) = delete;
 
   [[nodiscard]] static bool takes(const Command& command, std::span<const std::string_view> arguments);
   /// Returns false if the command must wait until the earlier commands have finished.

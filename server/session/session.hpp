@@ -31,8 +31,7 @@ class Session final : public Caller {
  public:
   Session(Node& node, Transport& transport, ClientId id);
   ~Session();
-  Session(const Session&) = delete;
-  Session& operator=(const Session&) = delete;
+  Session(Session&&) = delete;
 
   // -- For the connection --------------------------------------------------------------------------------
 

@@ -18,8 +18,7 @@ using Outcome = LoadReport::Outcome;
 class Promise {
  public:
   explicit Promise(LoadPromise promise) : promise_{std::move(promise)} {}
-  Promise(const Promise&) = delete;
-  Promise& operator=(const Promise&) = delete;
+  Promise(Promise&&) = delete;
   ~Promise() { abandon(); }
 
   [[nodiscard]] bool has_ended() const { return !promise_; }
@@ -209,8 +208,7 @@ class PromiseTaker {
 struct Call {
   explicit Call(std::shared_ptr<CallState> shared)
       : state{std::move(shared)}, hit{state->take_if(Outcome::refresh_due)} {}
-  Call(const Call&) = delete;
-  Call& operator=(const Call&) = delete;
+  Call(Call&&) = delete;
   ~Call() { state->close(); }
 
   const std::shared_ptr<CallState> state;

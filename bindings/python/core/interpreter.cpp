@@ -82,8 +82,7 @@ struct Kept::Cell {
   Dropped* const node = new Dropped;
 
   explicit Cell(PyObject* object) { node->object = Py_NewRef(object); }
-  Cell(const Cell&) = delete;
-  Cell& operator=(const Cell&) = delete;
+  Cell(Cell&&) = delete;
   ~Cell() {
     node->next = dropped.load();
     while (!dropped.compare_exchange_weak(node->next, node)) {

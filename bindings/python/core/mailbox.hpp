@@ -23,8 +23,7 @@ class Mailbox {
   /// Throws std::system_error.
   explicit Mailbox(std::size_t capacity);
   ~Mailbox();
-  Mailbox(const Mailbox&) = delete;
-  Mailbox& operator=(const Mailbox&) = delete;
+  Mailbox(Mailbox&&) = delete;
 
   /// Queues a message. Returns false if the mailbox is full or closed.
   bool offer(Message message);

@@ -27,8 +27,7 @@ class Node {
   ~Node() {
     without_gil([this] { cache_.reset(); });
   }
-  Node(const Node&) = delete;
-  Node& operator=(const Node&) = delete;
+  Node(Node&&) = delete;
 
   [[nodiscard]] Cache& cache() { return *cache_; }
   [[nodiscard]] bool confirms_writes() const { return confirms_writes_; }
