@@ -9,7 +9,6 @@
 #include "lib/load/flights.hpp"
 #include "lib/load/load_counts.hpp"
 #include "lib/load/refreshes.hpp"
-#include "lib/load/timing.hpp"
 
 namespace geolru {
 
@@ -35,18 +34,34 @@ class Loads {
   }
   /// Called after a read of `key`. Returns an attempt to verify its entry, which may be a negative one.
   [[nodiscard]] std::optional<Refreshes::Attempt> try_verify(std::string_view key, double share,
-                                                             const crdt::Block* found = nullptr);
+                                                             const crdt::Block* found = nullptr) {
+    if (share == 0 || is_closed()) return std::nullopt;
+    const std::optional<Verifications::Check> check = verifications_.try_begin(key, share, found);
+    if (!check) return std::nullopt;
+    return refreshes_.begin_verification(*check->entry, check->round, found != nullptr);
+  }
   /// Treats what a miss has found like a hit, since this node may never read it again. `found` may be null.
   [[nodiscard]] std::optional<Refreshes::Attempt> try_renew(std::string_view key, const crdt::Block* found,
-                                                            const SetOptions& options);
+                                                            const SetOptions& options) {
+    if (found == nullptr || !found->has_key(key)) return std::nullopt;  // An unstored result has no key.
+    if (auto attempt = try_refresh(*found, true)) return attempt;
+    return try_verify(key, policy_.verify_share_of(options), found);
+  }
 
   /// Passes the engine's answer to the load that has claimed a lease.
   void on_claimed(const gossip::Claimed& claimed) { claims_.answer(claimed.id, claimed); }
   /// Ends all waits for leases.
   void end_claims() { claims_.end_all(); }
 
-  void note_ttl_cut(crdt::Ms ttl, crdt::Ms max_ttl);
-  void note_decode_miss(bool was_hit) { counts_.note_decode_miss(was_hit); }
+  void note_ttl_cut(crdt::Ms ttl, crdt::Ms max_ttl) {
+    counts_.count(&LoadCounters::ttls_cut);
+    failure_log_.note_ttl_cut(ttl, max_ttl);
+  }
+  /// Counts a value that did not decode. `was_hit`: the store has counted the read as a hit.
+  void note_decode_miss(bool was_hit) {
+    counts_.count(&LoadCounters::decode_misses);
+    if (was_hit) revoke_hit();
+  }
   /// Turns a read that the store has counted as a hit into a miss.
   void revoke_hit() { counts_.revoke_hit(); }
   /// Stops the warnings about loads that fail.
