@@ -1,4 +1,4 @@
-// lib/observe/cache_observe.cpp – the calls of a Cache that list its entries and report their changes; see
+// lib/observe/cache_observe.cpp – the calls of a Cache that list entries and report their changes; see
 // geolru/cache.hpp.
 #include <stdexcept>
 
@@ -7,6 +7,24 @@
 #include "lib/cache_impl.hpp"
 
 namespace geolru {
+namespace {
+
+std::vector<gossip::PeerPosition> all_peers(const gossip::Engine& engine, gossip::Now now) {
+  std::vector<gossip::PeerPosition> peers;
+  for (const gossip::MemberView& member : engine.members(now))
+    if (!member.self && member.liveness != gossip::Liveness::left)
+      peers.push_back({member.origin, member.name});
+  return peers;
+}
+
+/// A peer may list a key whose erase has yet to reach it.
+bool is_known_gone(const crdt::Explanation& key) {
+  using State = crdt::Explanation::State;
+  return key.state == State::erased || key.state == State::cleared || key.state == State::tag_erased ||
+         key.state == State::expired;
+}
+
+}  // namespace
 
 std::vector<Found> Cache::scan(Cursor& cursor, std::size_t count, std::string_view prefix) const {
   Impl& cache = impl();
@@ -23,6 +41,42 @@ std::vector<Found> Cache::scan(Cursor& cursor, std::size_t count, std::string_vi
   cursor.position_ = listing.next;
   cursor.is_partial_ = cursor.is_partial_ || (listing.is_partial && cache.replicated);
   cursor.done_ = listing.next == 0;
+  return found;
+}
+
+std::vector<Found> Cache::scan_peers(PeerCursor& cursor, std::size_t count, std::string_view prefix) {
+  Impl& cache = impl();
+  cache.role().require_all_keys();
+  if (count == 0) throw std::invalid_argument{"geolru: the count of a scan is 0; make it positive"};
+  if (cursor.done()) return {};
+  std::vector<gossip::PeerPosition> peers;
+  for (const PeerCursor::Progress& each : cursor.members_)
+    peers.push_back({crdt::Origin{each.origin}, each.name, each.position});
+
+  gossip::ListingId id{};
+  cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
+    if (!cursor.has_begun_) peers = all_peers(engine, now);
+    id = engine.begin_listing(now, peers, count, prefix);
+  });
+  std::optional<gossip::PeerPages> pages;
+  const auto has_ended = [&](gossip::Engine& engine, gossip::Now now) {
+    return (pages = engine.poll_listing(now, id)).has_value();
+  };
+  if (!cache.wait_for_engine(has_ended, wait_max)) {  // The cache is closed.
+    cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now) { engine.cancel_listing(id); });
+    pages = {.entries = {}, .next = {}, .left_out = peers.size()};
+  }
+
+  std::vector<Found> found;
+  for (crdt::Listed& each : pages->entries)
+    if (!crdt::is_counter_cell(each.key) && !is_known_gone(cache.store.explain(each.key, cache.clock.now())))
+      found.push_back({std::move(each.key), each.ttl, each.value_bytes, each.is_hash});
+  PeerCursor advanced;
+  advanced.has_begun_ = true;
+  advanced.left_out_ = cursor.left_out_ + pages->left_out;
+  for (gossip::PeerPosition& each : pages->next)
+    advanced.members_.push_back({static_cast<std::uint64_t>(each.peer), std::move(each.name), each.position});
+  cursor = std::move(advanced);
   return found;
 }
 
