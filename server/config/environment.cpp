@@ -1,5 +1,4 @@
-#include "server/config/environment.hpp"
-
+// server/config/environment.cpp – reads the settings that have a `GEOLRU_` variable. Not thread-safe.
 #include <array>
 #include <cstdlib>
 #include <filesystem>
@@ -11,6 +10,7 @@
 
 #include "server/base/log.hpp"
 #include "server/config/setting_names.hpp"
+#include "server/config/settings.hpp"
 #include "server/resp/words.hpp"
 
 namespace geolru::server {

@@ -1,5 +1,4 @@
-#include "server/script/patterns.hpp"
-
+// server/script/patterns.cpp – Lua 5.1 pattern matching that obeys a script's time limit. Not thread-safe.
 #include <lua.hpp>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 #include <vector>
 
 #include "server/script/budget.hpp"
+#include "server/script/sandbox.hpp"
 #include "server/script/values.hpp"
 
 namespace geolru::server {
