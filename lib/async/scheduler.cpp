@@ -50,9 +50,6 @@ class Scheduler::Polling {
   const Polling* const outer_ = std::exchange(innermost_, this);
 };
 
-Scheduler::Scheduler(std::size_t threads_max, std::size_t jobs_max)
-    : threads_max_{threads_max}, jobs_max_{jobs_max} {}
-
 bool Scheduler::depends_on_this_thread() { return Polling::is_this_thread_needed(); }
 
 void Scheduler::start_here(const std::shared_ptr<Job>& job) {

@@ -24,7 +24,7 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   class Job;
 
   /// `jobs_max` bounds the jobs that have started and not finished.
-  Scheduler(std::size_t threads_max, std::size_t jobs_max);
+  Scheduler(std::size_t threads_max, std::size_t jobs_max) : threads_max_{threads_max}, jobs_max_{jobs_max} {}
 
   /// Polls a new job on the calling thread. Throws, without having polled it, std::length_error if there are
   /// `jobs_max` jobs, and std::logic_error once `stop` was called.

@@ -7,12 +7,8 @@ namespace geolru {
 
 BatchLoad::BatchLoad(Core& core, std::vector<Miss> misses, std::vector<DueHit> due, const SetOptions& options,
                      Waker& waker)
-    : core_{core},
-      options_{options},
-      waker_{waker},
-      misses_{std::move(misses)},
-      found_(misses_.size()),
-      due_{std::move(due)} {
+    : core_{core}, options_{options}, waker_{waker}, misses_{std::move(misses)}, due_{std::move(due)} {
+  found_.resize(misses_.size());
   for (std::size_t i = 0; i < misses_.size(); ++i) misses_[i].block = &found_[i];
   fetching_.emplace(core, misses_, Fetching::Then::loads, waker);
 }

@@ -49,9 +49,6 @@ void Subscription::reset() noexcept {
 
 // -- Watcher -----------------------------------------------------------------------------------------
 
-Watcher::Watcher(Watch watch, Callback callback, Hooks hooks)
-    : watch_{std::move(watch)}, callback_{std::move(callback)}, hooks_{std::move(hooks)} {}
-
 void Watcher::start() {
   const crdt::Lock lock{thread_mutex_};
   const gossip::transport::SignalsBlocked blocked;

@@ -11,6 +11,7 @@
 #include <functional>
 #include <memory>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include <geolru/watch.hpp>
@@ -38,7 +39,8 @@ class Watcher {
     std::function<void(const Watcher&)> on_end;  ///< Called when no more changes are wanted.
   };
 
-  Watcher(Watch watch, Callback callback, Hooks hooks);
+  Watcher(Watch watch, Callback callback, Hooks hooks)
+      : watch_{std::move(watch)}, callback_{std::move(callback)}, hooks_{std::move(hooks)} {}
   Watcher(Watcher&&) = delete;
 
   /// Starts the thread. Throws std::system_error.

@@ -22,14 +22,6 @@ Ms ExpiryRules::ttl_of(Lifetime lifetime) const {
   return lifetime.kind == Lifetime::Kind::persistent ? max_ttl : standard_ttl;
 }
 
-Draft::Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& total_bytes)
-    : seen_{std::move(seen)},
-      rules_{rules},
-      total_bytes_{&total_bytes},
-      type_{!seen_           ? Type::none
-            : seen_->is_hash ? Type::hash
-                             : Type::string} {}
-
 void Draft::pretend(const Expired& state) {
   is_pretended_ = true;
   type_ = state.type;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <geolru/entry.hpp>
@@ -87,7 +88,8 @@ class Draft {
   };
 
   /// Each change updates `total_bytes` by the size of the new value, so it must outlive the changes.
-  Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& total_bytes);
+  Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& total_bytes)
+      : seen_{std::move(seen)}, rules_{rules}, total_bytes_{&total_bytes} {}
   /// Goes on from the changes of another command.
   Draft(const Draft& other, std::size_t& total_bytes) : Draft{other} {
     total_bytes_ = &total_bytes;
@@ -154,7 +156,7 @@ class Draft {
   ExpiryRules rules_;
   std::size_t* total_bytes_;
   Change change_ = Change::none;
-  Type type_ = Type::none;
+  Type type_ = !seen_ ? Type::none : seen_->is_hash ? Type::hash : Type::string;
   std::string value_;  // Used if there is no `seen_`, or the change is neither `none` nor `lifetime`.
   Lifetime lifetime_{Lifetime::Kind::kept};
   std::vector<std::string> tags_;

@@ -14,9 +14,6 @@ constexpr ClientId nobody = 0;
 
 }  // namespace
 
-Tracking::Tracking(Cache& cache, Mailbox& mailbox, std::size_t bytes_max, Notify notify)
-    : cache_{cache}, mailbox_{mailbox}, bytes_max_{bytes_max}, notify_{std::move(notify)} {}
-
 void Tracking::enable(ClientId client, std::vector<std::string> prefixes) {
   if (!is_active()) subscription_ = cache_.watch({}, [this](const Event& event) { enqueue(event); });
   std::vector<std::string>& known = clients_[client];

@@ -28,7 +28,8 @@ class Tracking {
   using Notify = std::function<void(ClientId, std::optional<std::string_view> key)>;
 
   /// When the recorded reads exceed `bytes_max`, some are invalidated although their keys have not changed.
-  Tracking(Cache& cache, Mailbox& mailbox, std::size_t bytes_max, Notify notify);
+  Tracking(Cache& cache, Mailbox& mailbox, std::size_t bytes_max, Notify notify)
+      : cache_{cache}, mailbox_{mailbox}, bytes_max_{bytes_max}, notify_{std::move(notify)} {}
 
   [[nodiscard]] bool is_active() const { return !clients_.empty(); }
   [[nodiscard]] std::size_t client_count() const { return clients_.size(); }

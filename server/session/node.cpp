@@ -22,8 +22,7 @@ Node::Node(Settings given)
       tracking{cache, mailbox, settings.max_tracking_bytes,
                [this](ClientId id, std::optional<std::string_view> key) {
                  if (Session* session = find_session(id)) session->invalidate(key);
-               }},
-      keyspace{cache, tracking, settings} {
+               }} {
   cache.host_callbacks([this] { mailbox.ring(); });
   check_health();
 }

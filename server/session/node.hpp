@@ -79,7 +79,7 @@ struct Node final : Callers {
   KeyBatches batches{cache, keyspace, [this](ClientId id) { mailbox.post_own([this, id] { resume(id); }); }};
   Cache cache;
   Tracking tracking;
-  Keyspace keyspace;
+  Keyspace keyspace{cache, tracking, settings};
   Services services{settings, now,      started_at, *this,   cache,
                     keyspace, tracking, mailbox,    metrics, command_stats};
   std::map<ClientId, Session*> sessions;

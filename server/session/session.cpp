@@ -62,12 +62,7 @@ std::optional<std::string_view> decided_key(Call& call) {
 }  // namespace
 
 Session::Session(Node& node, Transport& transport, ClientId id)
-    : node_{node},
-      transport_{transport},
-      waits_{node, transport, id},
-      fetches_{node, waits_},
-      decision_{node, waits_, fetches_, client},
-      replies_{node, transport, client, id} {
+    : node_{node}, transport_{transport}, waits_{node, transport, id}, replies_{node, transport, client, id} {
   client.id = id;
   client.is_authenticated = node.settings.password.empty();
   client.connected_at = client.active_at = node.now;

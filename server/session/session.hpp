@@ -146,8 +146,8 @@ class Session final : public Caller {
   Transport& transport_;
   Parser parser_;
   Waits waits_;
-  Fetches fetches_;
-  Decision decision_;
+  Fetches fetches_{node_, waits_};
+  Decision decision_{node_, waits_, fetches_, client};
   Replies replies_;
   Stopwatch stopwatch_{node_, transport_, client};
   const Command* late_command_ =
