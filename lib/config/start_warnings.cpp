@@ -68,9 +68,8 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
   if (options.reserve_bytes != 0 && options.reserve_bytes < plausible_reserve_min) {
     const std::string reserve = std::to_string(options.reserve_bytes);
     lines.push_back("reserve_bytes is only " + reserve +
-                    " bytes, so a short cut can cost the other side its values; "
-                    "if you meant " +
-                    reserve + " MiB, write \"" + reserve + "MiB\"");
+                    " bytes, so a short cut can cost the other side its values; if you meant " + reserve +
+                    " MiB, write \"" + reserve + "MiB\"");
   }
   if (const std::uint64_t needed = memory_needed_for(capacity_bytes, options.reserve_bytes);
       memory_limit && needed > *memory_limit) {

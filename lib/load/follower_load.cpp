@@ -65,8 +65,7 @@ void FollowerLoad::end_permission(const gossip::LoadResult& result) noexcept {
     request.operation.key = miss_.key;
     if (result.value) request.operation.value = result.value->value();
     core_.port.delegate(request, loaded);
-  } catch (const std::
-               bad_alloc&) {  // NOLINT(bugprone-empty-catch): the loop drops the link, which ends the grant.
+  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the loop ends the link and its grant.
   }
 }
 

@@ -92,11 +92,9 @@ class Exposition {
     const auto found = std::ranges::find(metrics_, name, &Metric::name);
     current_ = static_cast<std::size_t>(found - metrics_.begin());
     if (found != metrics_.end()) return;
-    Metric& metric = metrics_.emplace_back(Metric{.name = std::string{name}});
-    metric.lines.append("# HELP ").append(name).append(" ").append(help);
-    metric.lines.append("\n# TYPE ")
-        .append(name)
-        .append(name.ends_with("_total") ? " counter\n" : " gauge\n");
+    std::string& out = metrics_.emplace_back(Metric{.name = std::string{name}}).lines;
+    out.append("# HELP ").append(name).append(" ").append(help);
+    out.append("\n# TYPE ").append(name).append(name.ends_with("_total") ? " counter\n" : " gauge\n");
   }
 
   void add(std::string_view value, std::initializer_list<Label> labels = {}) {

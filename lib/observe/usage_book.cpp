@@ -37,10 +37,6 @@ UsageBook::UsageBook(crdt::Store& store) : store_{store} {
   });
 }
 
-double UsageBook::Tally::all_calls() const {
-  return calls(CallSamples::hit) + calls(CallSamples::miss) + calls(CallSamples::write);
-}
-
 void UsageBook::update(crdt::SteadyMs now) {
   for (int ended = 0; ended < 2 && now - current_from_ >= usage_period; ++ended) {
     previous_from_ = std::exchange(current_from_, current_from_ + usage_period);
@@ -119,19 +115,16 @@ Usage UsageBook::usage(crdt::SteadyMs now) {
   const crdt::Lock lock{mutex_};
   update(now);
   const double seconds = std::max(std::chrono::duration<double>{now - previous_from_}.count(), 1.0);
-  const auto reads = [](const Tally& tally) {
-    return tally.calls(CallSamples::hit) + tally.calls(CallSamples::miss);
-  };
   for (const auto each : most_frequent(kinds_, kinds_shown)) {
     const auto& [id, kind] = *each;
-    usage.kinds.push_back({name_or_hash(kind.name, id), reads(kind) / seconds,
+    usage.kinds.push_back({name_or_hash(kind.name, id), kind.reads() / seconds,
                            kind.calls(CallSamples::write) / seconds,
-                           kind.calls(CallSamples::hit) / std::max(reads(kind), 1.0)});
+                           kind.calls(CallSamples::hit) / std::max(kind.reads(), 1.0)});
   }
   for (const auto each : most_frequent(keys_, keys_shown)) {
     const auto& [id, key] = *each;
     usage.hot_keys.push_back(
-        {name_or_hash(key.name, id), reads(key) / seconds, key.calls(CallSamples::write) / seconds});
+        {name_or_hash(key.name, id), key.reads() / seconds, key.calls(CallSamples::write) / seconds});
   }
   return usage;
 }

@@ -39,7 +39,10 @@ class UsageBook {
     [[nodiscard]] double calls(crdt::CallSamples::Type type) const {
       return static_cast<double>(current[type] + previous[type]);
     }
-    [[nodiscard]] double all_calls() const;
+    [[nodiscard]] double reads() const {
+      return calls(crdt::CallSamples::hit) + calls(crdt::CallSamples::miss);
+    }
+    [[nodiscard]] double all_calls() const { return reads() + calls(crdt::CallSamples::write); }
   };
   using Tallies = std::unordered_map<std::uint64_t, Tally>;
 

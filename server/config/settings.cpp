@@ -250,8 +250,7 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
     if (std::ranges::any_of(values, [](Text secret) { return secret.find(',') != Text::npos; }))
       log(LogLevel::warning,
           "secrets: a value with a comma counts as one secret, unlike in GEOLRU_SECRETS; for several "
-          "secrets, "
-          "repeat the flag or write a TOML array");
+          "secrets, repeat the flag or write a TOML array");
     settings.cache.secrets.assign(values.begin(), values.end());
     return;
   }

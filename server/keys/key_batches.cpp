@@ -28,9 +28,7 @@ bool KeyBatches::holds_back(ClientId client, std::string_view key) {
 
 const Draft* KeyBatches::draft_of(std::string_view key) const {
   const auto found = batches_.find(key);
-  if (found == batches_.end()) return nullptr;
-  const std::optional<Draft>& draft = found->second.draft;
-  return draft ? &*draft : nullptr;
+  return found != batches_.end() && found->second.draft ? &*found->second.draft : nullptr;
 }
 
 void KeyBatches::propose(const std::string& key, const Draft& draft, bool confirms, SwappedCallback done) {

@@ -17,8 +17,7 @@ void check_outcome(Decided::Outcome outcome) {
   if (outcome == Decided::Outcome::unreachable)
     throw CommandError{
         "TRYAGAIN the node that decides on this key is unreachable, or the key's value has not arrived or is "
-        "from an unconfirmed snapshot; "
-        "nothing was changed"};
+        "from an unconfirmed snapshot; nothing was changed"};
   if (outcome == Decided::Outcome::unknown)
     throw CommandError{
         "TRYAGAIN the node that decides on this key did not answer; the command may have taken effect"};

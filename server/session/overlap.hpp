@@ -30,13 +30,12 @@ class Overlap {
   ~Overlap();
   Overlap(Overlap&&) = delete;
 
-  [[nodiscard]] static bool takes(const Command& command, std::span<const std::string_view> arguments);
+  [[nodiscard]] static bool takes(const Command& command, Arguments arguments);
   /// Returns false if the command must wait until the earlier commands have finished.
   [[nodiscard]] bool has_room_for(const Command& command, std::string_view key) const;
   /// Runs a command on its key's draft. `may_be_unconditional` must be false if the command changes what an
   /// earlier command of the lane has read.
-  void add(const Command& command, std::span<const std::string_view> arguments, std::string_view key,
-           bool may_be_unconditional);
+  void add(const Command& command, Arguments arguments, std::string_view key, bool may_be_unconditional);
   /// Returns true if a lane assumed that its key is absent, although another node may hold the key.
   [[nodiscard]] bool has_guessed() const { return has_guessed_; }
   /// Sends each lane's change to its decider. As the lanes end, possibly during this call, appends the
@@ -69,8 +68,7 @@ class Overlap {
   void see(Lanes::iterator entry, std::optional<FetchedEntry> seen);
   void run(Lanes::iterator entry, Item& item);
   void propose(Lanes::iterator entry, bool is_followed = false);
-  [[nodiscard]] static bool adds_unconditionally(Lane& lane, Item& item,
-                                                 std::span<const std::string_view> arguments);
+  [[nodiscard]] static bool adds_unconditionally(Lane& lane, Item& item, Arguments arguments);
   void take_replies(Lanes::iterator entry, FetchedEntry written);
   void on_swapped(Lanes::iterator entry, Swapped answer);
   template <typename Action>
