@@ -70,10 +70,6 @@ gossip::FetchRequest Core::fetch_request(const Miss& miss, bool will_load) {
           .expects_confirmed = !will_load && expects_confirmed(miss)};
 }
 
-bool Core::expects_confirmed(const Miss& miss) const {
-  return (confirms_writes || miss.options.expects_confirmed) && !miss.options.rewrites;
-}
-
 bool Core::knows_absent(const Miss& miss) {
   if (!expects_confirmed(miss) || role().has_member()) return false;
   return ask_engine(&gossip::Engine::knows_absent, store.hash(miss.key));

@@ -90,7 +90,9 @@ class Core {
   /// Returns a request with a new id. `will_load` is true if the caller runs a loader unless the value is found.
   [[nodiscard]] gossip::FetchRequest fetch_request(const Miss& miss, bool will_load);
   /// Returns true if the caller relies only on confirmed writes, which have reached this node already.
-  [[nodiscard]] bool expects_confirmed(const Miss& miss) const;
+  [[nodiscard]] bool expects_confirmed(const Miss& miss) const {
+    return (confirms_writes || miss.options.expects_confirmed) && !miss.options.rewrites;
+  }
   /// Returns true if an ordinary fetch need not wait for the network thread, which would only answer "absent".
   [[nodiscard]] bool knows_absent(const Miss& miss);
   /// Counts the time since a call began to wait for other nodes.

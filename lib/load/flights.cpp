@@ -74,11 +74,6 @@ Flight::Sharer::~Sharer() {
   flight_->sharers_.erase(place_);
 }
 
-std::optional<Flight::Outcome> Flight::outcome() {
-  const crdt::Lock lock{mutex_};
-  return outcome_;
-}
-
 void Flight::note_loader() {
   if (has_loader_.exchange(true)) return;
   const crdt::Lock lock{mutex_};

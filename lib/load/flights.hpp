@@ -56,7 +56,10 @@ class Flight {
   };
 
   /// Returns nullopt until the flight has ended.
-  [[nodiscard]] std::optional<Outcome> outcome();
+  [[nodiscard]] std::optional<Outcome> outcome() {
+    const crdt::Lock lock{mutex_};
+    return outcome_;
+  }
   /// Keeps callers from joining after `time`, unless an earlier time was set. Only the leader may call it.
   void close_at(gossip::SteadyMs time) { closes_at_ = std::min(closes_at_.load(), time); }
   /// Records that a loader for the key is running, on this node or another, and wakes the callers that wait

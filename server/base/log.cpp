@@ -20,10 +20,6 @@ void log(LogLevel level, std::string_view text) {
                static_cast<int>(text.size()), text.data());
 }
 
-void LimitedLog::add(std::string_view text) {
-  if (++lines_ <= lines_max_) log(level_, text);
-}
-
 void LimitedLog::on_tick(std::chrono::milliseconds now) {
   if (now - began_ < window_) return;
   if (lines_ > lines_max_)

@@ -22,7 +22,9 @@ class LimitedLog {
              std::string_view subject)
       : level_{level}, lines_max_{lines_max}, window_{window}, subject_{subject} {}
 
-  void add(std::string_view text);
+  void add(std::string_view text) {
+    if (++lines_ <= lines_max_) log(level_, text);
+  }
   /// Begins a new window if the present one has ended.
   void on_tick(std::chrono::milliseconds now);
 

@@ -59,11 +59,6 @@ Fields::Field* Fields::find(std::string_view name) {
   return found != index_.end() ? &fields_[found->second] : nullptr;
 }
 
-std::optional<std::string_view> Fields::get(std::string_view name) {
-  const Field* const field = find(name);
-  return field != nullptr ? field->content : std::nullopt;
-}
-
 bool Fields::set(std::string_view name, std::optional<std::string_view> content) {
   if (Field* const field = find(name)) return std::exchange(field->content, content).has_value();
   if (content) fields_.push_back({name, content});

@@ -30,7 +30,10 @@ class Fields {
                                                                std::string_view name);
 
   [[nodiscard]] const std::vector<Field>& all() const { return fields_; }
-  [[nodiscard]] std::optional<std::string_view> get(std::string_view name);
+  [[nodiscard]] std::optional<std::string_view> get(std::string_view name) {
+    const Field* const field = find(name);
+    return field != nullptr ? field->content : std::nullopt;
+  }
   /// Sets a field, or erases it if `content` is nullopt. Returns whether the field existed.
   bool set(std::string_view name, std::optional<std::string_view> content);
 

@@ -46,14 +46,6 @@ std::optional<Expiry> Draft::expiry() const {
                 .is_persistent = ttl >= rules_.max_ttl};
 }
 
-bool Draft::depends_on_seen() const {
-  return change() != Change::none && change_ != Change::erased && (!has_new_tags_ || amends_absent_);
-}
-
-bool Draft::has_unnamed_tags(bool has_database_tag) const {
-  return seen_ && !has_new_tags_ && seen_->tags.size() > std::size_t{has_database_tag};
-}
-
 void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags) {
   if (lifetime.is_over()) return erase();
   check_size("value", value.size(), value_bytes_max);

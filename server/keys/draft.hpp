@@ -109,7 +109,9 @@ class Draft {
   [[nodiscard]] std::optional<std::string_view> value(Type wanted) const;
   [[nodiscard]] std::optional<Expiry> expiry() const;
   /// Whether the key has a tag, other than that of its database, whose name this node does not know.
-  [[nodiscard]] bool has_unnamed_tags(bool has_database_tag) const;
+  [[nodiscard]] bool has_unnamed_tags(bool has_database_tag) const {
+    return seen_ && !has_new_tags_ && seen_->tags.size() > std::size_t{has_database_tag};
+  }
 
   void replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags = {});
   /// Called by a command that creates a lock or a counter, such as SETNX.
@@ -144,7 +146,9 @@ class Draft {
   [[nodiscard]] bool is_save() const { return is_save_ && change() == Change::erased; }
   /// Returns whether the change is valid only if the key still has the entry that the command read
   /// (`seen()`). That is so if the change keeps a part of that entry, or relies on the key being absent.
-  [[nodiscard]] bool depends_on_seen() const;
+  [[nodiscard]] bool depends_on_seen() const {
+    return change() != Change::none && change_ != Change::erased && (!has_new_tags_ || amends_absent_);
+  }
   [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
   /// The amount of the last `add`.
   [[nodiscard]] std::int64_t added() const { return added_; }

@@ -4,11 +4,6 @@
 
 namespace geolru::server {
 
-bool KeyBatches::is_stalled(std::string_view key) const {
-  const auto found = batches_.find(key);
-  return found != batches_.end() && found->second.is_stalled;
-}
-
 void KeyBatches::on_tick(Ms now) {
   for (auto& [key, batch] : batches_) {
     if (!batch.is_sent) continue;
@@ -24,11 +19,6 @@ bool KeyBatches::holds_back(ClientId client, std::string_view key) {
   if (found == batches_.end() || found->second.is_open()) return false;
   found->second.waiting.push_back(client);
   return true;
-}
-
-const Draft* KeyBatches::draft_of(std::string_view key) const {
-  const auto found = batches_.find(key);
-  return found != batches_.end() && found->second.draft ? &*found->second.draft : nullptr;
 }
 
 void KeyBatches::propose(const std::string& key, const Draft& draft, bool confirms, SwappedCallback done) {

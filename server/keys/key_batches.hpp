@@ -27,11 +27,17 @@ class KeyBatches {
 
   [[nodiscard]] bool contains(std::string_view key) const { return batches_.contains(key); }
   /// Returns true if the key's swap has had no answer for long. Commands on the key then swap by themselves.
-  [[nodiscard]] bool is_stalled(std::string_view key) const;
+  [[nodiscard]] bool is_stalled(std::string_view key) const {
+    const auto found = batches_.find(key);
+    return found != batches_.end() && found->second.is_stalled;
+  }
   /// Returns true if the client must wait for the next batch, and is then resumed.
   [[nodiscard]] bool holds_back(ClientId client, std::string_view key);
   /// Returns the changes so far, on which the next command must run, or null.
-  [[nodiscard]] const Draft* draft_of(std::string_view key) const;
+  [[nodiscard]] const Draft* draft_of(std::string_view key) const {
+    const auto found = batches_.find(key);
+    return found != batches_.end() && found->second.draft ? &*found->second.draft : nullptr;
+  }
   /// Takes the draft of a command that was not held back. `done` may run during the call.
   void propose(const std::string& key, const Draft& draft, bool confirms, SwappedCallback done);
 

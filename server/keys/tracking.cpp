@@ -35,11 +35,6 @@ void Tracking::disable(ClientId client) {
   invalidate_all();
 }
 
-std::vector<std::string> Tracking::prefixes_of(ClientId client) const {
-  const auto found = clients_.find(client);
-  return found == clients_.end() ? std::vector<std::string>{} : found->second;
-}
-
 void Tracking::on_read(std::string_view stored_key, ClientId reader) {
   const auto [read, is_new] = reads_.try_emplace({cache_.hash(stored_key), reader}, client_key(stored_key));
   if (!is_new) return;

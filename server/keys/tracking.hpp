@@ -38,7 +38,10 @@ class Tracking {
   /// Starts or continues tracking. A client with `prefixes` is told of every key that has one of them.
   void enable(ClientId client, std::vector<std::string> prefixes);
   void disable(ClientId client);
-  [[nodiscard]] std::vector<std::string> prefixes_of(ClientId client) const;
+  [[nodiscard]] std::vector<std::string> prefixes_of(ClientId client) const {
+    const auto found = clients_.find(client);
+    return found == clients_.end() ? std::vector<std::string>{} : found->second;
+  }
 
   /// Must be called before the key is read, so that no change between the read and this call is missed.
   void on_read(std::string_view stored_key, ClientId reader);

@@ -114,8 +114,6 @@ Server::~Server() {
   uv_loop_close(&loop_);
 }
 
-void Server::run() { uv_run(&loop_, UV_RUN_DEFAULT); }
-
 void Server::listen(std::vector<Socket>& sockets, bool is_tcp, bool uses_tls) {
   for (Socket& socket : sockets) {
     const std::string address = is_tcp ? local_address(socket.get()) : node_.settings.unix_socket;

@@ -48,7 +48,7 @@ class Server {
   Server(Server&&) = delete;
 
   /// Serves clients until SIGTERM or SIGINT, and then until their pending requests are answered.
-  void run();
+  void run() { uv_run(&loop_, UV_RUN_DEFAULT); }
 
   // -- For connections -----------------------------------------------------------------------------------
 

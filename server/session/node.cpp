@@ -50,11 +50,6 @@ void Node::resume(ClientId id) const {
   if (Session* const session = find_session(id)) session->resume();
 }
 
-Session* Node::find_session(ClientId id) const {
-  const auto found = sessions.find(id);
-  return found == sessions.end() ? nullptr : found->second;
-}
-
 Caller* Node::find_caller(ClientId id) const { return find_session(id); }
 
 std::vector<Caller*> Node::callers() const {

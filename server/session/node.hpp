@@ -43,7 +43,10 @@ struct Node final : Callers {
   explicit Node(Settings given);
 
   /// Returns null if the client has gone.
-  [[nodiscard]] Session* find_session(ClientId id) const;
+  [[nodiscard]] Session* find_session(ClientId id) const {
+    const auto found = sessions.find(id);
+    return found == sessions.end() ? nullptr : found->second;
+  }
   [[nodiscard]] Caller* find_caller(ClientId id) const override;
   [[nodiscard]] std::vector<Caller*> callers() const override;
   [[nodiscard]] bool takes_callers() const override { return names_itself && !is_stopping; }

@@ -78,10 +78,6 @@ Session::~Session() {
   node_.metrics.clients.set(node_.sessions.size());
 }
 
-std::size_t Session::held_bytes() const {
-  return (transaction ? transaction->requests.size() : 0) + executing_.size() + invalidations_.size();
-}
-
 void Session::on_input_ended() {
   has_input_ended_ = true;
   if (!interrupt_) return;
@@ -93,10 +89,6 @@ void Session::on_client_gone() {
   is_client_gone_ = true;
   on_input_ended();
   if (const auto job = node_.jobs.find(client.id); job != node_.jobs.end()) job->second.request_stop();
-}
-
-void Session::resume() {
-  if (std::exchange(is_held_, false)) transport_.wake();
 }
 
 std::size_t Session::serve(std::string_view input, Buffer& out) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 
 #include "server/commands/caller.hpp"
 #include "server/resp/buffer.hpp"
@@ -69,7 +70,9 @@ class Session final : public Caller {
   /// Called when the work of a client that has gone is complete.
   void on_finished() { stopwatch_.finish(std::chrono::steady_clock::now()); }
   /// Wakes the session if it is paused. Called when the node has joined its cluster, or a key is unlocked.
-  void resume();
+  void resume() {
+    if (std::exchange(is_held_, false)) transport_.wake();
+  }
 
   // -- For the node --------------------------------------------------------------------------------------
 
@@ -89,7 +92,9 @@ class Session final : public Caller {
   [[nodiscard]] bool is_blocked() const override {
     return has_job_ || (is_waiting() && client.last_command == "wait");
   }
-  [[nodiscard]] std::size_t held_bytes() const override;
+  [[nodiscard]] std::size_t held_bytes() const override {
+    return (transaction ? transaction->requests.size() : 0) + executing_.size() + invalidations_.size();
+  }
   void start_job(Job job) override;
   void execute_transaction() override;
   void stop_tracking() override;
