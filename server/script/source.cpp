@@ -1,6 +1,7 @@
-#include "server/script/source.hpp"
-
+// server/script/source.cpp – adapts the text of a script for Lua 5.1 to Lua 5.4. Thread-safe.
 #include <algorithm>
+
+#include "server/script/sandbox.hpp"
 
 namespace geolru::server {
 namespace {
