@@ -34,19 +34,19 @@ void FetchServer::resume(Now now, Link& link) {
 }
 
 /// Answers the keys of a request until the send window is full. An expired request gets no values, since its
-/// reader has probably stopped waiting and the link is congested.
+/// reader has probably stopped waiting and the link is congested. A reader that still waits will ask again.
 void FetchServer::answer(Now now, Link& link, PeerRequest& request) {
   const Fetch& fetch = request.fetch;
-  const bool is_expired = now.steady > request.expires_at;
-  const bool may_forward = request.may_forward && fetch.or_newer && !is_expired;
+  if (now.steady > request.expires_at) {
+    request.next = fetch.wanted.size();
+    return withhold_denial(link);
+  }
+  const bool may_forward = request.may_forward && fetch.or_newer;
   while (!request.is_answered() && outbox_.can_send(link, Priority::data)) {
     Fetched frame{.whole = fetch.whole};
     for (std::size_t bytes = 0; !request.is_answered() && bytes < limits::records_frame_bytes_target;) {
       const KeyVersion& wanted = fetch.wanted[request.next++];
-      std::optional<crdt::Outgoing> held;
-      if (!is_expired)
-        held = fetch.whole ? record_for_audit(now, wanted) : value_for(now, wanted, fetch.or_newer);
-      if (held) {
+      if (auto held = fetch.whole ? record_for_audit(now, wanted) : value_for(now, wanted, fetch.or_newer)) {
         if (held->block && !crdt::is_large(*held->block)) bytes += held->block->content().size();
         if (held->block && crdt::is_large(*held->block)) transfers_.pin(now, link, *held);
         frame.records.push_back(*std::move(held));
@@ -122,9 +122,9 @@ void FetchServer::on_region_searched(Now now, crdt::KeyHash hash, bool may_be_he
   }
 }
 
-/// Sends an empty message instead of telling a distant peer that this region lacks a value. Used when a
-/// silent neighbour may hold the value, because a denial would make the peer's atomic calls treat the key as
-/// absent. The empty message shows that this node is responsive, so the peer still asks it for other keys.
+/// Sends an empty message instead of denying a value that this node or a silent neighbour may hold. A denial
+/// would make the peer's checked fetches and atomic calls treat the key as absent. The empty message shows that
+/// this node is responsive, so the peer still asks it for other keys.
 void FetchServer::withhold_denial(Link& link) {
   if (outbox_.can_send(link, Priority::data)) outbox_.send(link, Fetched{});
 }

@@ -273,13 +273,16 @@ TEST_CASE_METHOD(GreedyPeer, "fetch: values that do not fit into the send window
   CHECK(given(a) == keys);
 }
 
-TEST_CASE_METHOD(GreedyPeer, "fetch: a request that has waited for longer than fetch_timeout gets no values",
+TEST_CASE_METHOD(GreedyPeer, "fetch: a request older than fetch_timeout gets neither values nor denials",
                  "[gossip]") {
   wires.say(stranger, all);
   const std::uint64_t at_once = given(a);
   wires.run(300ms);
-  CHECK(read_all() == keys - at_once);
+  CHECK(read_all() == 0);
   CHECK(given(a) == at_once);
+  wires.say(stranger, all);
+  CHECK(read_all() == 0);
+  CHECK(given(a) == at_once + keys);
 }
 
 TEST_CASE("fetch: a peer whose own answers fill the send window is still asked", "[gossip]") {

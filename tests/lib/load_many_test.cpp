@@ -270,7 +270,7 @@ TEST_CASE("load many: what other nodes hold is fetched, and only the rest loaded
 }
 
 TEST_CASE("load many: more than a peer gives at a time is fetched in rounds", "[lib][net]") {
-  Cache east{{.region = "east", .listen = "127.0.0.1:0"}};
+  Cache east{{.region = "east", .listen = "127.0.0.1:0", .fetch_timeout = 20s}};
   Cache west{{.capacity_bytes = 8 << 20,
               .region = "west",
               .listen = "127.0.0.1:0",
