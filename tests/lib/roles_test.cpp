@@ -10,7 +10,6 @@
 #include <deque>
 #include <future>
 #include <map>
-#include <mutex>
 #include <set>
 #include <stdexcept>
 #include <thread>
@@ -157,9 +156,6 @@ class Site {
   Observed run(const Call& call, std::size_t index) {
     Cell& cell = cells_[index];
     if (call.verifies) std::this_thread::sleep_until(may_verify_at_);
-    // With all states computing at once, a member can wait for a CPU until its follower gives it up.
-    static std::mutex one_at_a_time;
-    const std::lock_guard turn{one_at_a_time};
     take_role(call, cell);
     std::string result = result_of(call, cell);
     if (!eventually([&] { return cell.async_loaders == 0; })) result += ", and its load never ends";
@@ -252,12 +248,12 @@ TEST_CASE("roles: every call on every state of a key has the local result, or a 
   const std::vector<Call> calls = roles::all_calls();
   std::vector<Difference> differences = all_differences();
 
-  // The states run at once, so that their waits overlap.
+  // Two states run at once, so that their waits overlap. With more nodes, a member can wait for a CPU under
+  // the sanitizers until its follower gives it up.
   std::vector<std::future<Table>> runs;
-  runs.reserve(states.size());
-  for (const State& state : states) runs.push_back(std::async(std::launch::async, run_state, state, calls));
-
   for (std::size_t state = 0; state < states.size(); ++state) {
+    while (runs.size() < std::min(state + 2, states.size()))
+      runs.push_back(std::async(std::launch::async, run_state, states[runs.size()], calls));
     const Table table = runs[state].get();
     for (std::size_t call = 0; call < calls.size(); ++call) {
       const Observed& local = table[call].front();
