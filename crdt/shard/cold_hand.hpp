@@ -13,7 +13,7 @@ namespace geolru::crdt {
 /// the three before it. Entries turn cold only when a generation ends, so one pass in each generation finds them all.
 class ColdHand {
  public:
-  static constexpr std::size_t generations_per_turnover = 10, generations_recent = 4;
+  static constexpr std::size_t generations_recent = 4;
 
   ColdHand(const Index& index, const KeptValues& kept) : index_{index}, kept_{kept} {}
 

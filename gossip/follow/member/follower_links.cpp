@@ -270,8 +270,9 @@ void FollowerLinks::on_tick(Now now) {
   // has been replaced. A few large values may all go to neighbours, so those count even if they are not stored.
   const crdt::StoreStats held = store_.stats();
   turnover_ = std::min<std::uint64_t>(turnover_, held.live + held.evictions);
+  const std::uint64_t announced = replication_.receiver.announced_bytes();
   const std::uint64_t generation =
-      held.generation + replication_.receiver.announced_bytes() * 10 / held.capacity_bytes;
+      held.generation + announced * limits::generations_per_turnover / held.capacity_bytes;
   const bool wants_reads = std::exchange(generation_, generation) != generation ||
                            held.live + held.evictions - turnover_ > held.live / 8;
   if (wants_reads) turnover_ = held.live + held.evictions;
