@@ -21,6 +21,11 @@ class ColdHand {
     *std::shift_left(starts_.begin(), starts_.end(), 1) = tick;
     restart();
   }
+  /// Lets the current generation begin at `tick`, and spreads the other recent ones over the `span` before it.
+  void backdate(std::uint32_t tick, std::uint32_t span) {
+    for (std::uint32_t i = 0, last = generations_recent - 1; i <= last; ++i)
+      starts_[last - i] = tick - span * i / last;
+  }
   /// Called when the index has a new table.
   void restart() {
     if (std::exchange(groups_, index_.groups()) != index_.groups()) hand_ = Hand{groups_};

@@ -152,6 +152,11 @@ Applied EngineStore::restore(const Incoming& record, AdmittedHlc admitted, Saved
   return applied;
 }
 
+void EngineStore::end_restore(std::uint32_t recent_age) {
+  const auto span = std::min(static_cast<std::uint32_t>(recent_age / shards_.size()), ticks::age_max);
+  each_shard([&](Shard& shard) { shard.evictor().backdate_generations(span); });
+}
+
 void EngineStore::withhold_up_to(Hlc as_of) {
   const bool is_small = live_.load(std::memory_order_relaxed) <= released_reported_max;
   bool is_unreported = false;

@@ -120,6 +120,7 @@ class Selection {
       in.require(each.values != 0 && each.bytes >> 48 == 0, "a class of ages is impossible");
       values_ += each.values;
       if (last_quota_ != any) continue;
+      if (bytes > store.options().capacity_bytes / 3 * 2) recent_age_ = each.age_max;
       const std::uint64_t bytes_each = each.bytes / each.values + crdt::Block::footprint(0);
       const std::uint64_t fitting = std::min({each.values, entries, bytes / bytes_each});
       bytes -= fitting * bytes_each;
@@ -144,6 +145,8 @@ class Selection {
   }
   [[nodiscard]] bool takes_all() const { return !is_late_ && last_quota_ == any; }
   [[nodiscard]] std::uint64_t values() const { return values_; }
+  /// Returns the age up to which the values fill a third of the store.
+  [[nodiscard]] std::uint32_t recent_age() const { return recent_age_; }
 
  private:
   static constexpr std::uint64_t any = std::numeric_limits<std::uint64_t>::max();
@@ -151,6 +154,7 @@ class Selection {
   const crdt::KeyRules& rules_;
   bool is_late_;
   std::uint64_t values_ = 0;
+  std::uint32_t recent_age_ = 0;
   std::uint64_t all_below_ = 0;     // All values below this age fit.
   std::uint32_t last_age_max_ = 0;  // The end of the class that fits in part.
   std::uint64_t last_quota_ = any;  // Number of values of that class that still fit; `any` if all classes do.
@@ -260,6 +264,7 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const R
     store.keep_unacknowledged(std::make_shared<Stamps>());
   }
   while (in.next_block()) restore_block(in, store, selection, gc_horizons, closed, now);
+  store.end_restore(selection.recent_age());
   if (!gc_horizons.empty()) store.adopt_gc_horizons(gc_horizons);
   return restored;
 }

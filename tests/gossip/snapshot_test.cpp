@@ -275,6 +275,19 @@ TEST_CASE("snapshot: the order of use survives, and a smaller cache loads the mo
   CHECK(after.peek(after.hash(std::to_string(hot))));  // A skipped value leaves its version.
 }
 
+TEST_CASE("snapshot: a hand-over after a restart tells large values in use from cold ones", "[snapshot]") {
+  crdt::Store before{snapshot_store(0, 32 << 20), saver}, after{snapshot_store(0, 32 << 20), Origin{8}};
+  for (int i = 0; i < 100; ++i) before.set(std::to_string(i), std::string(300'000, 'v'), 1h, saved_at);
+  for (int i = 0; i < 10; ++i) REQUIRE(before.get(std::to_string(i), saved_at));
+  restore_from(snapshot_of(before), after);
+  crdt::UseOrder order;
+  std::vector<crdt::Walked> values;
+  for (bool is_done = false; !is_done;) is_done = after.walk_by_use(order, 100, saved_at, values);
+  REQUIRE(values.size() == 100);
+  for (const crdt::Walked& value : values) CHECK_FALSE((value.is_cold && value.block->key().size() == 1));
+  CHECK(std::ranges::count_if(values, &crdt::Walked::is_cold) >= 40);
+}
+
 TEST_CASE("snapshot: a smaller cache loads all kept values, although they are the oldest", "[snapshot]") {
   crdt::Store before{snapshot_store(), saver};
   for (int i = 0; i < 4'000; ++i)
