@@ -84,6 +84,7 @@ StoreStats StoreCore::stats() {
   sum.capacity_bytes = options_.capacity_bytes;
   sum.session_sets_dropped = session_sets_dropped_.load(std::memory_order_relaxed);
   sum.too_large = too_large_.load(std::memory_order_relaxed);
+  const std::size_t settled = settles_ended_;
   std::size_t overdrawn = 0;
   {
     const Lock upkeep{upkeep_mutex_};  // A sweep lowers the overdraft before it evicts for it.
@@ -114,7 +115,9 @@ StoreStats StoreCore::stats() {
   // The arena does not count blocks that lie on the heap.
   sum.resident_bytes = sum.bytes + sum.reserve_bytes + std::max(arena_->held_bytes(), in_arena) - in_arena +
                        erased_tags_.bytes();
-  // The overdraft counts only as resident memory.
+  // The overdraft counts only as resident memory, and so do the entries that a concurrent write was about to
+  // evict. Such a write has raised `settles_begun_` by now, since it does so under its shard's lock.
+  if (settles_begun_ != settled) overdrawn = sum.bytes;
   sum.bytes -= std::min(overdrawn, sum.bytes - std::min(sum.bytes, sum.capacity_bytes));
   if (oldest != WallMs::max()) sum.horizon = oldest;
   return sum;

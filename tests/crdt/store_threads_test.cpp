@@ -266,6 +266,18 @@ TEST_CASE("threads: a reader finds its entries while the index is rebuilt in ste
 }
 
 }  // namespace
+
+TEST_CASE("stats: the bytes stay within the capacity while another thread writes", "[threads]") {
+  Store store{{.capacity_bytes = 4 << 20, .replicated = false}, Origin{1}};
+  auto writer = std::async(std::launch::async, [&] {
+    const std::string value(300'000, 'v');
+    for (int i = 0; i < 1'000; ++i) store.set(std::to_string(i), value, ttl, at(0));
+  });
+  std::size_t most = 0;
+  while (writer.wait_for(Ms{0}) != std::future_status::ready) most = std::max(most, store.stats().bytes);
+  CHECK(std::max(most, store.stats().bytes) <= 4 << 20);
+}
+
 TEST_CASE("tags: a reader never finds an erased entry while rows fold into cells", "[tags][threads]") {
   Store store{{.capacity_bytes = 128 * 1024, .replicated = false}, Origin{1}};
   std::atomic<int> erased{0};
