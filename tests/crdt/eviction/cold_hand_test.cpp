@@ -83,6 +83,16 @@ TEST_CASE_METHOD(Mixed, "cold hand: a store without cold entries still takes new
   }
 }
 
+TEST_CASE("eviction: expired large values go before live ones of other shards", "[eviction]") {
+  Store store{{.capacity_bytes = 32 << 20, .replicated = GENERATE(false, true)}, Origin{1}};
+  const std::string value(200'000, 'v');
+  for (int i = 0; i < 150; ++i) store.set(std::to_string(i), value, Ms{i % 2 == 0 ? 3'600'000 : 10}, at(0));
+  for (int i = 150; i < 225; ++i) store.set(std::to_string(i), value, Ms{3'600'000}, at(20));
+  CHECK(store.stats().expirations > 50);
+  CHECK(store.stats().evictions == 0);
+  CHECK(store.check().empty());
+}
+
 TEST_CASE_METHOD(Mixed, "cold hand: small keys that are handed over in the oldest band stay", "[eviction]") {
   for (int i = 0; i < 50; ++i) write(300'000);
   add_hot(1'000, 1'000);
