@@ -59,7 +59,7 @@ std::size_t Arena::live_bytes(std::size_t area) const {
 
 std::size_t Arena::excess_bytes() const { return held_bytes() - std::min(held_bytes(), allocated_bytes()); }
 
-/// The allowance falls by 1/16 of the capacity, so large caches have none.
+/// Returns the extra unused memory that a small cache tolerates in partly used slabs. Large caches get none.
 std::size_t Arena::allowance_for_partial_slabs() const {
   return partial_slabs_bytes - std::min(partial_slabs_bytes, capacity_ / 16);
 }

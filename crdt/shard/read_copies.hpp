@@ -55,8 +55,8 @@ class ReadCopies {
 
   const bool covers_kept_;
   std::size_t turnover_ = 0, added_ = 0;
-  std::size_t generation_began_ =
-      0;  // As a value of `turnover_`, which wraps around if it lies before the pass.
+  // The value of `turnover_` when the generation began. It wraps around if that was before the pass.
+  std::size_t generation_began_ = 0;
   bool is_overdue_ = false;
   std::optional<Place> next_;  // Where the running pass continues.
   // The ticks at which the previous pass (`since_`) and the latest pass (`began_`) began.

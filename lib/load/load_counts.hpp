@@ -24,7 +24,7 @@ class LoadCounts {
       counters.*each.counter += std::atomic_ref{counters_.*each.counter};
     const std::uint64_t revoked = revoked_hits_;
     counters.misses += revoked;
-    // A read is a hit until it is revoked. A counter must not fall, so a hit that was reported stays.
+    // A hit whose value the caller rejects becomes a miss, but the reported number of hits must never fall.
     const std::uint64_t hits = counters.hits - std::min(counters.hits, revoked);
     std::uint64_t reported = hits_reported_;
     while (reported < hits && !hits_reported_.compare_exchange_weak(reported, hits)) {

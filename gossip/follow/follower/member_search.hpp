@@ -84,8 +84,8 @@ class MemberSearch : Component {
   // The present member stands aside or may be cut off, so any other is preferred.
   bool doubts_member_ = false;
   bool has_known_member_ = false;  // True once `members_` has held an address.
-  std::optional<SteadyMs>
-      started_at_;  // Reset once a member has served, or the log has said how to start one.
+  // Reset once a member has served, or the log has said how to start one.
+  std::optional<SteadyMs> started_at_;
 };
 
 }  // namespace geolru::gossip
