@@ -98,7 +98,8 @@ bool FetchServer::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) 
   }
   const bool has_neighbours = links_.any_established([](const Link& each) { return each.is_near(); });
   if (!has_neighbours || !fetcher_.search_region(now, wanted.hash)) {
-    const bool is_open = fetcher_.may_lack_links(now) || fetcher_.sources().has_stalled_neighbour(now);
+    const bool is_open = fetcher_.may_lack_links(now) || fetcher_.sources().has_stalled_neighbour(now) ||
+                         (has_neighbours && fetcher_.is_full());
     if (is_open) withhold_denial(link);
     return is_open;
   }

@@ -71,7 +71,7 @@ Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash, bool is_ahe
     request_next(now, hash, found->second);
     if (const auto running = fetching_.find(hash); running != fetching_.end()) return &running->second;
   }
-  if (!version || fetching_.size() >= limits::fetches_max) return nullptr;
+  if (!version || is_full()) return nullptr;
   Fetching& fetching = fetching_[hash];
   if (!is_ahead) ++stats_.fetches;
   fetching.is_ahead = is_ahead;

@@ -102,6 +102,7 @@ class Fetcher : Component {
   [[nodiscard]] bool may_lack_links(Now now) const {
     return cluster_.lifecycle.is_joining(now) || cluster_.lifecycle.is_leaving();
   }
+  [[nodiscard]] bool is_full() const { return fetching_.size() >= limits::fetches_max; }
 
  private:
   using Waiter = FetchWaiter;

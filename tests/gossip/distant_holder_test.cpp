@@ -131,6 +131,23 @@ TEST_CASE("distant holder: a node of its region that leaves or joins does not de
   CHECK(cluster.finds_value(*cluster.near[caller]));
 }
 
+TEST_CASE("distant holder: a node of its region that can start no more fetches does not deny the value") {
+  const std::uint64_t seed = GENERATE(0U, 3U);
+  const std::size_t caller = GENERATE(0U, 1U, 2U);
+  CAPTURE(seed, caller);
+  DistantHolder cluster{2, seed};
+  // A node that has forgotten stubs fetches even unknown keys.
+  cluster.far[1]->store->adopt_gc_horizons(
+      {{cluster.near[0]->origin(), Hlc::at(cluster.wires.wall(*cluster.far[1]) - 10s)}});
+  cluster.evict();
+  std::vector<FetchRequest> others;
+  while (others.size() < limits::fetches_max)
+    others.push_back({.hash = cluster.far[1]->store->hash(std::to_string(others.size()))});
+  cluster.wires.act(*cluster.far[1], [&](Engine& engine, Now at) { engine.fetch(at, others); });
+  REQUIRE(cluster.far[1]->fetched.empty());
+  CHECK(cluster.finds_value(*cluster.near[caller]));
+}
+
 TEST_CASE("distant holder: a link to a restarted node, which is not trusted yet, does not end the wait") {
   const std::uint64_t seed = GENERATE(range(0U, 5U));
   const std::size_t caller = GENERATE(0U, 1U, 2U);
