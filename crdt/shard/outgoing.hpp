@@ -27,7 +27,7 @@ struct SavedUse {
   bool was_read = false;
 };
 
-/// A slot as a snapshot keeps it: its record, and how it was used.
+/// What a snapshot stores for one key: its version, its value and its last use.
 struct SavedSlot {
   Meta meta;
   BlockRef block;  ///< Empty for a stub, and for an entry that is expired or invalidated.

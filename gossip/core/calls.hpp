@@ -61,14 +61,14 @@ struct Confirmed {
 /// Identifies a listing of the peers' keys.
 enum class ListingId : std::uint64_t {};
 
-/// Where the listing of one peer goes on.
+/// The position at which `Cache::scan_peers` continues to list one peer's keys.
 struct PeerPosition {
   crdt::Origin peer{};
   std::string name;  ///< For the log.
   std::uint64_t position = 0;
 };
 
-/// One page of each peer.
+/// The result of one step of `Cache::scan_peers`: a page of keys from each peer.
 struct PeerPages {
   std::vector<crdt::Listed> entries;
   std::vector<PeerPosition> next;  ///< The peers that have more pages.

@@ -34,7 +34,7 @@ void FetchServer::resume(Now now, Link& link) {
 }
 
 /// Answers the keys of a request until the send window is full. An expired request gets no values, since its
-/// reader has probably stopped waiting and the link is congested. A reader that still waits will ask again.
+/// reader has probably stopped waiting and the link is congested. Checked fetches and atomic calls retry.
 void FetchServer::answer(Now now, Link& link, PeerRequest& request) {
   const Fetch& fetch = request.fetch;
   if (now.steady > request.expires_at) {

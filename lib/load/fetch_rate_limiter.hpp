@@ -30,7 +30,7 @@ class FetchRateLimiter {
  private:
   static constexpr crdt::Ms interval{1'000};
 
-  // Each holds a hash whose low 32 bits are replaced by the time.
+  // Each element packs the high 32 bits of a key's hash with the time of that key's last fetch.
   std::array<std::atomic<std::uint64_t>, 1024> recent_{};
 };
 

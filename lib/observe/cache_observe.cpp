@@ -17,7 +17,7 @@ std::vector<gossip::PeerPosition> all_peers(const gossip::Engine& engine, gossip
   return peers;
 }
 
-/// A peer may list a key whose erase has yet to reach it.
+/// Returns true if this node knows that the key is erased or expired. A lagging peer may still list it.
 bool is_known_gone(const crdt::Explanation& key) {
   using State = crdt::Explanation::State;
   return key.state == State::erased || key.state == State::cleared || key.state == State::tag_erased ||

@@ -136,7 +136,7 @@ TEST_CASE("distant holder: a node of its region that can start no more fetches d
   const std::size_t caller = GENERATE(0U, 1U, 2U);
   CAPTURE(seed, caller);
   DistantHolder cluster{2, seed};
-  // A node that has forgotten stubs fetches even unknown keys.
+  // With a GC horizon, the node cannot tell that a key is absent, so each request below starts a fetch.
   cluster.far[1]->store->adopt_gc_horizons(
       {{cluster.near[0]->origin(), Hlc::at(cluster.wires.wall(*cluster.far[1]) - 10s)}});
   cluster.evict();
