@@ -24,6 +24,10 @@ enum class Provenance : std::uint8_t {
 [[nodiscard]] constexpr bool is_own_write(Provenance provenance) {
   return provenance == Provenance::written || provenance == Provenance::loaded;
 }
+/// Returns true if the record came with many others, in an order that says nothing about their use.
+[[nodiscard]] constexpr bool is_bulk_copy(Provenance provenance) {
+  return provenance == Provenance::caught_up || provenance == Provenance::resynced;
+}
 
 /// Why a stub has no value, apart from deletion and expiry.
 enum class Absence : std::uint8_t {

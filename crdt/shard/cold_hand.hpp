@@ -31,9 +31,13 @@ class ColdHand {
     if (std::exchange(groups_, index_.groups()) != index_.groups()) hand_ = Hand{groups_};
     groups_left_ = groups_;
   }
+  /// Returns the ticks that the last `count` of the recent generations span, including the current one.
+  [[nodiscard]] std::uint32_t span_of(std::size_t count, std::uint32_t tick) const {
+    return count == 0 ? 0 : ticks::age_of(starts_[generations_recent - count], tick);
+  }
   /// Returns the least age of a cold entry.
   [[nodiscard]] std::uint32_t cold_age(std::uint32_t tick) const {
-    return ticks::age_of(starts_.front(), tick) + 1;
+    return span_of(generations_recent, tick) + 1;
   }
   [[nodiscard]] bool is_cold(const Block& block, std::uint32_t tick) const {
     return ticks::age_of(block.use().tick, tick) >= cold_age(tick);

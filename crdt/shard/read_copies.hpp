@@ -41,8 +41,10 @@ class ReadCopies {
   /// whole index even if no pass is due, and reports owned entries as well as copies.
   std::size_t collect(const Index& index, const ShardOptions& options, Evictor& evictor,
                       std::optional<std::size_t> looks, std::vector<KeyHash>& out);
-  /// Returns the newest tick that passes have finished with. A use dated then is not reported again.
-  [[nodiscard]] std::uint32_t last_reported_tick() const { return (began_ - 2) & ticks::mask; }
+  /// Returns whether the use at `tick` is a read that was made since the latest pass began.
+  [[nodiscard]] bool awaits_pass(std::uint32_t tick, std::uint32_t now) const {
+    return tick % 2 == 1 && ticks::age_of(tick, now) <= ticks::age_of(began_, now);
+  }
 
  private:
   /// A pass has to step over the kept entries, so it waits until this many bytes were added for each of them.

@@ -48,11 +48,16 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
   for (unsigned band = 0; band < UseOrder::bands; ++band)
     visit.age_max[band] = ages[std::max<std::size_t>((band + 1) * count / UseOrder::bands, 1) - 1];
   visit.age_max.back() = ticks::mask;
+  std::uint32_t recent_age = 0;
+  for (std::size_t band = 1; band < UseOrder::bands && visit.has_generations; ++band) {
+    recent_age = shard.evictor().span_of_generations(std::min(band + 1, ColdHand::generations_recent));
+    visit.age_max[band] = std::max(visit.age_max[band], recent_age);
+  }
   // Counts the bands (age groups, newest first) that may hold keys "in use". Such a key was used within the
   // last 1/10 of `span_of_uses`; the code tests for 1/6 to leave a margin. The span is only an estimate, so
   // the newest 3/8 of the bands always count. That fraction is enough for the keys in use (up to 1/4 of the
   // shard) plus the keys that were added since their use (1/10).
-  const std::size_t in_use_age_max = shard.evictor().span_of_uses() / 6;
+  const std::size_t in_use_age_max = std::max<std::size_t>(shard.evictor().span_of_uses() / 6, recent_age);
   visit.bands_in_use = UseOrder::bands_in_use_min;
   while (visit.bands_in_use < UseOrder::bands && visit.age_max[visit.bands_in_use - 1] < in_use_age_max)
     ++visit.bands_in_use;

@@ -20,12 +20,15 @@ namespace geolru::crdt {
 /// A default-constructed UseOrder begins a walk, which `EngineStore::walk_by_use` advances. Not thread-safe.
 struct UseOrder {
   /// Number of bands. They hold about equally many entries, unless many entries were last used at one tick.
+  /// But small keys in use may outnumber all other entries. So the bands 1 to 3 reach back at least to the start of
+  /// the generation that is as many before the current one; see ColdHand.
   static constexpr unsigned bands = 8;
   /// This many bands always count as in use; see `may_be_in_use`.
   static constexpr unsigned bands_in_use_min = 3 * bands / 8;
 
   /// The walk's state in one shard. Times are ticks of that shard.
   struct Visit {
+    bool has_generations = false;
     std::uint32_t began = 0;                    ///< When the first pass began.
     std::uint32_t previous_pass = 0, pass = 0;  ///< When the previous and the current pass began.
     /// The upper age limit of each band. An entry's age is the number of ticks from its last use to `began`.

@@ -12,7 +12,9 @@ void EngineStore::share_keys(const std::shared_ptr<const Owners>& owners) {
 
 bool EngineStore::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Walked>& out) {
   const WallMs now = clock_.now(wall);
-  order.visits.resize(shards_.size());
+  // Generations count bytes, so they say little about a store that is limited by its number of entries.
+  const bool has_generations = options_.eviction == Eviction::lru && bytes_ > options_.capacity_bytes / 2;
+  order.visits.resize(shards_.size(), {.has_generations = has_generations});
   if (order.shards_done == shards_.size()) {
     if (order.band + 1 == UseOrder::bands) return true;
     ++order.band;
@@ -42,15 +44,19 @@ bool EngineStore::has_spare_room(KeyHash hash) {
   return shards_[shard_of(place)]->evictor().has_entries_to_spare(place);
 }
 
-void EngineStore::own(KeyHash hash, std::optional<unsigned> band) {
+void EngineStore::own(KeyHash hash, std::optional<unsigned> band, bool is_handed) {
   const LockedKey locked{*this, lookup_key(hash)};
   if (!locked.known.cell) return;
   Evictor& evictor = locked.shard.evictor();
+  if (is_handed) {
+    evictor.uncount_tick();
+    intake_ -= static_cast<std::ptrdiff_t>(locked.known.block()->footprint());
+  }
   // Bands count entries. Small keys in use may fill even the oldest band, if larger values take most of the room.
   const std::size_t entries = evictor.kept().unprotected() * shards_.size();
   const bool is_small = has_evicted() && locked.known.block()->footprint() * entries <
                                              std::min<std::size_t>(room_, arena_->allocated_bytes()) / 3 * 2;
-  band ? evictor.place(locked.known.cell, *band, UseOrder::bands, is_small)
+  band ? evictor.place(locked.known.cell, *band, is_small, is_handed)
        : Evictor::protect(*locked.known.block());
   // The neighbour may have released its own copy, so its choice of the owner counts until the next review.
   evictor.copies().mark(*locked.known.block(), false);
@@ -60,15 +66,6 @@ void EngineStore::own(KeyHash hash, std::optional<unsigned> band) {
 void EngineStore::keep_spare(KeyHash hash) {
   const LockedKey locked{*this, lookup_key(hash)};
   if (locked.known.cell) Evictor::protect(*locked.known.block());
-}
-
-void EngineStore::own_handed(KeyHash hash, unsigned band) {
-  {
-    const LockedKey locked{*this, lookup_key(hash)};
-    locked.shard.evictor().uncount_tick();
-    if (locked.known.cell) intake_ -= static_cast<std::ptrdiff_t>(locked.known.block()->footprint());
-  }
-  own(hash, band);
 }
 
 bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots, bool will_be_offered) {

@@ -374,12 +374,12 @@ std::optional<Outgoing> EngineStore::show(KeyHash key_hash) {
   return Outgoing{locked.meta(), BlockRef::share(block)};
 }
 
-std::optional<Outgoing> EngineStore::give(KeyHash key_hash, WallMs wall) {
+std::optional<Outgoing> EngineStore::give(KeyHash key_hash, WallMs wall, bool is_for_follower) {
   const LockedKey locked{*this, lookup_key(key_hash)};
   if (!locked.known) return std::nullopt;
   const Block* block = locked.shard.value_to_send(locked.meta(), locked.known.block(), clock_.now(wall));
   if (block == nullptr) return std::nullopt;
-  locked.shard.evictor().note_given(*block, key_hash);
+  locked.shard.evictor().note_given(*block, key_hash, is_for_follower);
   return Outgoing{locked.meta(), BlockRef::share(block)};
 }
 

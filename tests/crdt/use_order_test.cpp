@@ -105,10 +105,18 @@ TEST_CASE("an entry that is offered or kept as a spare is not evicted as a copy 
 TEST_CASE("an entry that was handed over in the last band is the first to be evicted") {
   Store store{{.capacity_bytes = 8 << 20, .capacity_entries = 50, .shards = 1}, Origin{1}};
   write_numbers(store, 0, 50);
-  store.own(store.hash("49"), UseOrder::bands - 1);
+  store.own(store.hash("49"), UseOrder::bands - 1, true);
   write_numbers(store, 50, 51);
   CHECK_FALSE(store.get("49", walk_time));
   CHECK(store.get("0", walk_time));
+}
+
+TEST_CASE("a neighbour's offer of an idle copy does not age an entry that was used here since") {
+  Store store{{.capacity_bytes = 8 << 20, .capacity_entries = 50, .shards = 1}, Origin{1}};
+  write_numbers(store, 0, 50);
+  store.own(store.hash("49"), UseOrder::bands - 1);
+  write_numbers(store, 50, 90);
+  CHECK(store.get("49", walk_time));
 }
 
 }  // namespace geolru::crdt

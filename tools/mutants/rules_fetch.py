@@ -169,7 +169,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("owners: the hand meets enough entries to find a copy", "crdt/shard/evictor.hpp",
      "met_per_eviction_shared = 10;", "met_per_eviction_shared = 4;"),
     ("owners: what is given counts as used", "crdt/store/engine_store.cpp",
-     "  locked.shard.evictor().note_given(*block, key_hash);\n", ""),
+     "  locked.shard.evictor().note_given(*block, key_hash, is_for_follower);\n", ""),
     ("owners: members that are silent keep nothing", "gossip/liveness/peers.hpp",
      " && is_heard(now, &link)", ""),
     ("owners: the owner is asked first", "gossip/fetch/sources.cpp",

@@ -9,7 +9,7 @@ OWNERSHIP = "gossip/cluster/ownership.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [
     ("hand-over: a joiner does not give up what it has just copied", SENDER,
-     "(is_copied && owners.members().size() == 1)", "(is_copied && owners.members().empty())"),
+     "owners.members().size() == 1)", "owners.members().empty())"),
     ("hand-over: a member that is gone starts a walk", SENDER,
      "(!needy.empty() || !gone.empty())", "!needy.empty()"),
     ("hand-over: a node without neighbours does not walk", SENDER,

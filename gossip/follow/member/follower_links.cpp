@@ -121,7 +121,7 @@ std::optional<crdt::Outgoing> FollowerLinks::watch(Now now, Follower& follower, 
   if (follower.phase == Phase::broken) return std::nullopt;
   std::optional<crdt::Outgoing> stub = store_.peek(hash);
   store_.follower_rows().add(hash, holder_of(follower), stub ? stub->meta.stamp : Stamp{});
-  if (auto record = store_.give(hash, now.wall)) return record;
+  if (auto record = store_.give(hash, now.wall, true)) return record;
   if ((stub = store_.peek(hash))) stub->block = {};
   return stub;
 }

@@ -141,9 +141,9 @@ void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& va
     const crdt::KeyHash hash = record.meta.hash;
     if (!values.marks[i] && !has_room_for(hash)) continue;
     if (replica_.take_handed(now, link, record) && (values.marks[i] || !is_kept_copy(hash)))
-      store_.own_handed(hash, values.band);
+      store_.own(hash, values.band, true);
     if (record.large_bytes == 0) continue;
-    transfers_.await_value(now, link, record, {.is_missed = true});
+    transfers_.await_value(now, link, record, {.is_missed = true, .band = values.band});
     if (large.size() < limits::transfers_max) large.push_back(hash);
   }
 }

@@ -30,9 +30,8 @@ bool includes_value(const auto& range, const auto& value) {
 /// Returns true if the value was restored from a snapshot. Also returns true if it came in a catch-up or a
 /// resync and `owners` has only one member. Such values must not displace the neighbours' entries.
 bool is_copy_from_start(const crdt::Walked& value, const crdt::Owners& owners) {
-  using enum crdt::Provenance;
-  const bool is_copied = value.provenance == caught_up || value.provenance == resynced;
-  return value.provenance == restored || (is_copied && owners.members().size() == 1);
+  return value.provenance == crdt::Provenance::restored ||
+         (is_bulk_copy(value.provenance) && owners.members().size() == 1);
 }
 
 }  // namespace
@@ -215,7 +214,7 @@ void HandoverSender::advance_walk(Now now) {
 /// any value that has been read here. So it offers such a value to all the key's owners, even to those that
 /// owned the key before.
 void HandoverSender::distribute(const crdt::Walked& value) {
-  // A large value arrives as if it were new, so a cold one may move only into spare room.
+  // Bands count entries, so any of them may hold a large value that is cold. That moves only into spare room.
   const bool is_bulk = value.is_cold && crdt::is_large(*value.block);
   const bool may_be_in_use = !is_bulk && walk_->order.may_be_in_use(value.band);
   const crdt::KeyHash hash = value.meta.hash;
@@ -235,7 +234,7 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   const Item item{
       .meta = value.meta,
       .bytes = value.block->footprint(),
-      .band = static_cast<std::uint8_t>(value.band),
+      .band = static_cast<std::uint8_t>(is_bulk ? crdt::UseOrder::bands - 1 : value.band),
       .may_be_in_use = may_be_in_use,
       .is_given_up = !is_bulk && (may_be_last || (!comes_back && was_own && !walk_->after.owns(hash))),
       .is_protected = value.is_protected};

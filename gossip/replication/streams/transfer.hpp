@@ -31,11 +31,12 @@ struct Transfer {
   std::vector<LinkId> lacking;  // The peers that failed to supply the value.
   std::size_t key_bytes = 0;    // The key's length. The first chunk sets it and `content_hash`.
   std::uint64_t content_hash = 0;
-  std::string content;              // The bytes received so far: the key, followed by the value.
-  std::size_t requested_up_to = 0;  // The offset in the content of the next chunk to request.
-  SteadyMs progress_at{};           // When the record or the last chunk arrived.
-  bool is_relayed = false;          // The record arrived on a stream that this node relays.
-  bool is_missed = false;           // A local reader is waiting for the value.
+  std::string content;               // The bytes received so far: the key, followed by the value.
+  std::size_t requested_up_to = 0;   // The offset in the content of the next chunk to request.
+  SteadyMs progress_at{};            // When the record or the last chunk arrived.
+  bool is_relayed = false;           // The record arrived on a stream that this node relays.
+  bool is_missed = false;            // A local reader is waiting for the value.
+  std::optional<std::uint8_t> band;  // See `Transfers::Awaited`.
 
   [[nodiscard]] bool is_running() const { return source != LinkId{}; }
   [[nodiscard]] bool has_begun() const { return content_hash != 0; }

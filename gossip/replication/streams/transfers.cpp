@@ -38,6 +38,7 @@ void Transfers::await_value(Now now, Link& link, const crdt::Incoming& record, c
     transfer.meta = record.meta;
     transfer.version = version;
     transfer.successor = displaced;
+    transfer.band = awaited.band;
     transfer.value_bytes = record.large_bytes;
     transfer.progress_at = now.steady;
   }
@@ -291,6 +292,7 @@ std::optional<Transfers::Ended> Transfers::complete(Now now, Link& link, Map::it
   const bool is_revived =
       replica_.revive(now, link, record, {.is_missed = transfer.is_missed, .relays = transfer.is_relayed});
   if (is_revived) ++stats_.large_values_in;
+  if (is_revived && transfer.band) store_.own(hash, transfer.band, true);
   Ended ended{.hash = hash, .is_here = is_revived, .is_relayed = transfer.is_relayed};
   if (!is_revived && transfer.is_pinned && transfer.version.as_of > replica_.unsafe_for(link)) {
     record.meta = transfer.meta;

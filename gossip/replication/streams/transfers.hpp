@@ -31,6 +31,7 @@ class Transfers : Component {
     bool is_relayed = false;  ///< The value is to be relayed to the neighbours once it is complete.
     /// The peer has pinned the value, and a reader accepts it even if the key is overwritten meanwhile.
     bool is_pinned = false;
+    std::optional<std::uint8_t> band{};  ///< The value is handed over, and was last used in this band.
   };
   /// Called when a peer sends a record without its large value. Queues a transfer if the value is wanted.
   void await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited);

@@ -96,7 +96,7 @@ TEST_CASE("eviction: expired large values go before live ones of other shards", 
 TEST_CASE_METHOD(Mixed, "cold hand: small keys that are handed over in the oldest band stay", "[eviction]") {
   for (int i = 0; i < 50; ++i) write(300'000);
   add_hot(1'000, 1'000);
-  for (const std::string& key : hot) store.own(store.hash(key), UseOrder::bands - 1);
+  for (const std::string& key : hot) store.own(store.hash(key), UseOrder::bands - 1, true);
   for (int i = 0; i < 3; ++i) write(300'000);
   CHECK(missing() == 0);
 }
