@@ -41,6 +41,7 @@ class Owners {
   [[nodiscard]] std::vector<Origin> ranked(KeyHash hash, std::size_t count) const;
 
   [[nodiscard]] const std::vector<Member>& members() const { return members_; }
+  [[nodiscard]] bool is_member() const { return is_member_; }
   [[nodiscard]] std::size_t copies() const { return copies_; }
 
  private:

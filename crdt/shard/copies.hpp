@@ -26,7 +26,8 @@ class CopyBudget {
       : kept{capacity_bytes, capacity_entries},
         limit_{capacity_bytes / capacity_parts},
         weight_min_{capacity_entries == 0 ? 0 : capacity_bytes / capacity_entries + 1},
-        shards_{shards} {}
+        shards_{shards},
+        generation_bytes_{capacity_bytes / limits::generations_per_turnover + 1} {}
 
   KeptBudget kept;
   std::atomic<bool> has_evicted{false};  ///< Some shard has evicted an entry.
@@ -56,9 +57,19 @@ class CopyBudget {
   [[nodiscard]] bool take_reads_due() {
     return are_reads_due_.load(std::memory_order_relaxed) && are_reads_due_.exchange(false);
   }
+  /// Returns whether a generation holds only a few values of this size; see ColdHand.
+  [[nodiscard]] bool is_bulky(const Block& block) const {
+    return block.footprint() >= generation_bytes_ / 32;
+  }
+  /// Counts a new copy towards the generations of the copies, each of which makes a scan due.
+  void note_intake(std::size_t bytes) {
+    if ((intake_ += bytes) % generation_bytes_ < bytes) set_reads_due();
+  }
+  [[nodiscard]] std::size_t generation() const { return intake_ / generation_bytes_; }
 
  private:
-  const std::size_t limit_, weight_min_, shards_;
+  const std::size_t limit_, weight_min_, shards_, generation_bytes_;
+  std::atomic<std::size_t> intake_{0};
   std::atomic<bool> are_reads_due_{false};
   alignas(64) std::array<std::atomic<std::size_t>, 2> totals_{};  // Indexed by `Block::is_kept`.
 };
@@ -105,6 +116,11 @@ class Copies {
     const std::size_t weight = kept != 0 && added != nullptr ? budget_.weight_of(*added) : 0;
     if (read_.note_turnover(index_.size() - kept, kept, weight)) budget_.set_reads_due();
     if (kept != 0 && read_kept_.note_turnover(index_.size(), 0, 0)) budget_.set_reads_due();
+  }
+  /// This node's generations pace its reports, but the owners' entries can age faster: a few bulky values may all go
+  /// to one neighbour, and a draining node owns nothing.
+  void note_new_copy(const Block& copy) {
+    if (budget_.is_bulky(copy) || !owners_->is_member()) budget_.note_intake(copy.footprint());
   }
   void note_generation(std::size_t kept) {
     if (shares_keys() && read_.note_generation(index_.size() - kept)) budget_.set_reads_due();

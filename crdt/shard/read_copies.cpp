@@ -13,6 +13,8 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
   const bool skips_kept = !covers_kept_ && kept != 0;
   if (!next_) {
     const std::size_t skipped = skips_kept ? kept : 0;
+    const std::size_t generation = evictor.copies().shared().generation();
+    is_overdue_ |= !covers_kept_ && std::exchange(copies_generation_, generation) != generation;
     const bool begins =
         std::exchange(is_overdue_, false) || !looks || is_due(index.size() - skipped, skipped);
     if (!begins || (covers_kept_ && kept == 0)) return 0;

@@ -59,6 +59,7 @@ class ReadCopies {
   std::size_t turnover_ = 0, added_ = 0;
   // The value of `turnover_` when the generation began. It wraps around if that was before the pass.
   std::size_t generation_began_ = 0;
+  std::size_t copies_generation_ = 0;  // See `Copies::note_new_copy`.
   bool is_overdue_ = false;
   std::optional<Place> next_;  // Where the running pass continues.
   // The ticks at which the previous pass (`since_`) and the latest pass (`began_`) began.

@@ -50,7 +50,7 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
   visit.age_max.back() = ticks::mask;
   std::uint32_t recent_age = 0;
   for (std::size_t band = 1; band < UseOrder::bands && visit.has_generations; ++band) {
-    recent_age = shard.evictor().span_of_generations(std::min(band + 1, ColdHand::generations_recent));
+    recent_age = shard.evictor().cold().span_of(std::min(band + 1, ColdHand::generations_recent), now);
     visit.age_max[band] = std::max(visit.age_max[band], recent_age);
   }
   // Counts the bands (age groups, newest first) that may hold keys "in use". Such a key was used within the

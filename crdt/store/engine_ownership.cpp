@@ -48,18 +48,22 @@ void EngineStore::own(KeyHash hash, std::optional<unsigned> band, bool is_handed
   const LockedKey locked{*this, lookup_key(hash)};
   if (!locked.known.cell) return;
   Evictor& evictor = locked.shard.evictor();
+  Block& block = *locked.known.block();
   if (is_handed) {
     evictor.uncount_tick();
-    intake_ -= static_cast<std::ptrdiff_t>(locked.known.block()->footprint());
+    intake_ -= static_cast<std::ptrdiff_t>(block.footprint());
   }
   // Bands count entries. Small keys in use may fill even the oldest band, if larger values take most of the room.
   const std::size_t entries = evictor.kept().unprotected() * shards_.size();
-  const bool is_small = has_evicted() && locked.known.block()->footprint() * entries <
+  const bool is_small = has_evicted() && block.footprint() * entries <
                                              std::min<std::size_t>(room_, arena_->allocated_bytes()) / 3 * 2;
-  band ? evictor.place(locked.known.cell, *band, is_small, is_handed)
-       : Evictor::protect(*locked.known.block());
+  band ? evictor.place(locked.known.cell, *band, is_small, is_handed) : Evictor::protect(block);
+  if (copy_budget_->is_bulky(block) && evictor.is_cold(block)) {
+    evictor.cold().restart();
+    resume_cold_search();
+  }
   // The neighbour may have released its own copy, so its choice of the owner counts until the next review.
-  evictor.copies().mark(*locked.known.block(), false);
+  evictor.copies().mark(block, false);
   if (!evictor.owns(hash)) evictor.copies().put_off_review();
 }
 

@@ -154,7 +154,7 @@ Applied EngineStore::restore(const Incoming& record, AdmittedHlc admitted, Saved
 
 void EngineStore::end_restore(std::uint32_t recent_age) {
   const auto span = std::min(static_cast<std::uint32_t>(recent_age / shards_.size()), ticks::age_max);
-  each_shard([&](Shard& shard) { shard.evictor().backdate_generations(span); });
+  each_shard([&](Shard& shard) { shard.evictor().cold().backdate(Evictor::first_tick, span); });
 }
 
 void EngineStore::withhold_up_to(Hlc as_of) {

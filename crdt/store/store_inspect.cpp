@@ -95,7 +95,7 @@ StoreStats StoreCore::stats() {
   sum.reserve_bytes = reserve_->taken();
   std::size_t in_arena = 0;
   sum.pinned_bytes = arena_->pinned_bytes();
-  sum.generation = generation_;
+  sum.generation = generation_ + copy_budget_->generation();
   sum.hits = epochs_.hits();
   WallMs oldest = WallMs::max();
   each_shard([&](Shard& shard) {

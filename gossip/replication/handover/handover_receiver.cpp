@@ -140,8 +140,9 @@ void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& va
     const crdt::Incoming& record = values.records[i];
     const crdt::KeyHash hash = record.meta.hash;
     if (!values.marks[i] && !has_room_for(hash)) continue;
-    if (replica_.take_handed(now, link, record) && (values.marks[i] || !is_kept_copy(hash)))
-      store_.own(hash, values.band, true);
+    // If another neighbour has just sent the same value, the more recent of the two bands counts.
+    const bool is_taken = replica_.take_handed(now, link, record);
+    if (values.marks[i] || !is_kept_copy(hash)) store_.own(hash, values.band, is_taken);
     if (record.large_bytes == 0) continue;
     transfers_.await_value(now, link, record, {.is_missed = true, .band = values.band});
     if (large.size() < limits::transfers_max) large.push_back(hash);

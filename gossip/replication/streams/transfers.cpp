@@ -38,10 +38,10 @@ void Transfers::await_value(Now now, Link& link, const crdt::Incoming& record, c
     transfer.meta = record.meta;
     transfer.version = version;
     transfer.successor = displaced;
-    transfer.band = awaited.band;
     transfer.value_bytes = record.large_bytes;
     transfer.progress_at = now.steady;
   }
+  transfer.band = is_new ? awaited.band : std::min(transfer.band, awaited.band);
   transfer.is_relayed = transfer.is_relayed || awaited.is_relayed;
   std::erase(transfer.lacking, link.id);
   if (awaited.is_pinned && !transfer.is_pinned) {
