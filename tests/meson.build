@@ -145,6 +145,7 @@ gossip_tests = files(
   'gossip/floors_test.cpp',
   'gossip/forgetting_test.cpp',
   'gossip/handover_test.cpp',
+  'gossip/keys_in_use_test.cpp',
   'gossip/handshake_test.cpp',
   'gossip/health_test.cpp',
   'gossip/hostile_peer_test.cpp',
