@@ -544,6 +544,41 @@ TEST_CASE("repetition: below a GC horizon, a set stores its value only over one 
   CHECK(Ms{fleet.record_of(fleet.third, "logged out").ttl_ms} == hour);
 }
 
+// Swarm seeds 652489380 and 652489803: the follower had no record of its set, and accepted the value before it.
+TEST_CASE("repetition: after its repeated set, a follower takes no older value from a member that lags",
+          "[follow]") {
+  Repeating fleet;
+  Wires& wires = fleet.wires;
+  wires.set(fleet.second, "k", "old");
+  wires.run(1s);
+  // The second member keeps the old value, and the others stop waiting for its acknowledgements.
+  fleet.isolate(fleet.second);
+  wires.run(15s);
+
+  SECTION("if the member had executed the set") {
+    wires.stall(fleet.first, fleet.follower);
+    fleet.set("k", "mine");
+    fleet.await_calls();
+    wires.stall(fleet.first, fleet.follower, false);
+  }
+  SECTION("if the set became a stub") {
+    fleet.cut_off();
+    fleet.set("k", std::string(limits::whole_value_bytes_max + 1, 'm'));
+    fleet.await_calls();
+    wires.heal();
+    fleet.isolate(fleet.second);
+  }
+  fleet.await_release();
+  wires.run(2s);
+  wires.heal();
+  for (const Wires::Node* member : {&fleet.first, &fleet.third}) fleet.isolate(*member);
+  REQUIRE(wires.run_until([&] { return fleet.health().ready && fleet.health().member == "n2"; }, 60s));
+  REQUIRE(wires.get(fleet.second, "k") == "old");
+  wires.fetch(fleet.follower, "k", {.id = FetchId{1}});
+  wires.run(1s);
+  CHECK(wires.get(fleet.follower, "k") == "-");
+}
+
 TEST_CASE("repetition: the stub of an old set hides no later value from nodes that have forgotten it",
           "[follow]") {
   Setup serving = Repeating::of_member();

@@ -11,7 +11,7 @@ bool RepeatedWrites::may_be_lacked(const Stamp& write) const {
   });
 }
 
-bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record, std::vector<crdt::Meta>& stored) {
+bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record, Notices& notices) {
   const crdt::Meta& meta = record.meta;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
   if (replica_.covers(meta.stamp) || (held && crdt::compare({.meta = held->meta}, record) >= 0)) {
@@ -29,7 +29,7 @@ bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record, std::
     if (!store_.options().max_ttls().is_unlimited(Ms{meta.ttl_ms}))
       set.meta.ttl_ms =
           static_cast<std::uint32_t>(std::max(meta.expires() - meta.stamp.hlc.ms(), Ms{1}).count());
-    return write_unanswered(now, set, Origin::none, stored);
+    return write_unanswered(now, set, Origin::none, notices);
   }
   const auto admitted = store_.clock().admit(meta.stamp.hlc, now.wall);
   if (!admitted) return false;
@@ -68,8 +68,7 @@ bool RepeatedWrites::has_stub_of_call(Now now, const crdt::Incoming& set, Origin
          may_be_stub_of(now, held->meta, set, sent_to);
 }
 
-bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_to,
-                                      std::vector<crdt::Meta>& stored) {
+bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_to, Notices& notices) {
   crdt::Meta& meta = set.meta;
   const Ms max_ttl = store_.options().max_ttl;
   if (!store_.clock().admit(meta.as_of, now.wall)) return false;
@@ -83,6 +82,7 @@ bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_t
       held && held_at >= meta.as_of) {
     if (held->block || !may_be_stub_of(now, held->meta, set, sent_to)) {
       if (may_be_lacked(held->meta.stamp)) store_.forward(meta.hash);
+      notices.others.push_back(held->meta);
       return true;
     }
     // The value is not put back under the stub's stamp, since other nodes may hold another value under it.
@@ -97,7 +97,7 @@ bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_t
                                     .entry = entry};
     const crdt::Decision made =
         store_.execute(operation, {.lacks_nothing = true, .made_at = meta.as_of}, now.wall);
-    if (made.meta) stored.push_back(*made.meta);
+    if (made.meta) notices.made.push_back(*made.meta);
     return true;
   }
   // The stamp need not be taken under the shard's lock, because watermarks are ticked by this same engine.
@@ -114,7 +114,8 @@ bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, Origin sent_t
     }
     applied = replica_.apply(now, set, admitted, rules);
   }
-  if (applied == crdt::Applied::stored) stored.push_back(meta);
+  if (applied == crdt::Applied::stored) notices.made.push_back(meta);
+  if (applied == crdt::Applied::stubbed) notices.others.push_back(meta);
   if (applied == crdt::Applied::stubbed && options_.on_repeated_stub) options_.on_repeated_stub(meta);
   return applied != crdt::Applied::refused;
 }

@@ -13,17 +13,21 @@ namespace geolru::gossip {
 
 class RepeatedWrites : Component {
  public:
+  /// The records that the follower must learn, or it would accept older values from a member that lacks them. Those
+  /// that were `made` of its writes replace its rows. The `others` are stubs, and records that an unanswered set lost to.
+  struct Notices {
+    std::vector<crdt::Meta> made, others;
+  };
+
   RepeatedWrites(Context& context, Replica& replica) : Component{context}, replica_{replica} {}
 
   /// Merges the very same record that a member once made of the write. Returns false, and changes nothing,
   /// if the record cannot be merged, as when its stamp is too far ahead of this node's clock. A
-  /// set of a key with a rule may need a new record, which is added to `stored`.
-  [[nodiscard]] bool merge_answered(Now now, const crdt::Incoming& record, std::vector<crdt::Meta>& stored);
-  /// Writes a set that no member has answered as this node's own record, backdated to `set.meta.as_of`. Adds
-  /// that record to `stored` if the store took the value. Returns false like merge_answered(). `sent_to` is
-  /// the member that may have executed the set.
-  [[nodiscard]] bool write_unanswered(Now now, crdt::Incoming set, Origin sent_to,
-                                      std::vector<crdt::Meta>& stored);
+  /// set of a key with a rule may need a new record.
+  [[nodiscard]] bool merge_answered(Now now, const crdt::Incoming& record, Notices& notices);
+  /// Writes a set that no member has answered as this node's own record, backdated to `set.meta.as_of`.
+  /// Returns false like merge_answered(). `sent_to` is the member that may have executed the set.
+  [[nodiscard]] bool write_unanswered(Now now, crdt::Incoming set, Origin sent_to, Notices& notices);
   /// Returns whether the store has only a stub of what may be the execution of `set` by `sent_to`. That record
   /// beats the set's repetitions.
   [[nodiscard]] bool has_stub_of_call(Now now, const crdt::Incoming& set, Origin sent_to);

@@ -158,7 +158,7 @@ crdt::Meta Serving::erase_for(Now now, const Follower& follower, crdt::KeyHash h
 void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetition& part) {
   if (follower.phase != FollowerLinks::Phase::attached) return;
   const crdt::OnBehalf on_behalf;
-  FollowerUpdate update{.id = part.id, .outcome = Outcome::written};
+  RepeatedWrites::Notices notices;
   timers_.now(Timer::pump);
   std::optional<crdt::KeyHash> previous;
   for (const crdt::Incoming& record : part.records) {
@@ -166,14 +166,16 @@ void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetitio
     if (is_added_call && !repeated_.has_stub_of_call(now, record, part.sent_to)) continue;
     const bool keeps_time =
         record.meta.stamp.origin != follower.origin
-            ? repeated_.merge_answered(now, record, update.notices)
-            : !record.meta.deleted && repeated_.write_unanswered(now, record, part.sent_to, update.notices);
+            ? repeated_.merge_answered(now, record, notices)
+            : !record.meta.deleted && repeated_.write_unanswered(now, record, part.sent_to, notices);
     if (keeps_time) continue;
     // An unanswered erase gets a new stamp, so that it also removes what was computed from the old value in
     // the meantime. A write whose time is unusable is erased, because its key's old value must go.
     if (store_.clock().tick(now.wall) > part.deadline) return followers_.close(now, follower, came_too_late);
-    update.notices.push_back(erase_for(now, follower, record.meta.hash));
+    notices.made.push_back(erase_for(now, follower, record.meta.hash));
   }
+  if (!notices.others.empty()) followers_.send(now, follower, {.notices = std::move(notices.others)});
+  FollowerUpdate update{.notices = std::move(notices.made), .id = part.id, .outcome = Outcome::written};
   update.write = {store_.clock().tick(now.wall), store_.self()};
   follower.written = update.write.hlc;
   followers_.send(now, follower, std::move(update));
