@@ -1,6 +1,7 @@
 #include "gossip/core/wall_time.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace geolru::gossip {
 
@@ -37,13 +38,16 @@ std::optional<ClockStep> WallTime::on_tick(SteadyMs now, WallMs system, const Pe
   return step;
 }
 
-ClockStep::Fate WallTime::fate_of(SteadyMs now, Ms ahead, const PeerMedian& peers) const {
+ClockStep::Fate WallTime::fate_of(SteadyMs now, Ms ahead, const PeerMedian& peers) {
   if (peers.vouches_for(ahead, tolerance_)) return ClockStep::Fate::followed;
   // The peers' median is an interval, and its midpoint is wrong if network delays are asymmetric. So the
   // present wall time also seems right if the stepped time lies outside the whole interval.
   const bool seems_right = peers.agrees_with(Ms{0}, tolerance_) || !peers.allows(ahead, tolerance_);
-  if (peers.peers >= 2 && peers.allows(Ms{0}, tolerance_) && seems_right)
-    return ClockStep::Fate::peers_contradict;
+  const bool may_be_right = peers.peers >= 2 && peers.allows(Ms{0}, tolerance_);
+  const bool was_contradicted = std::exchange(step_->is_contradicted, may_be_right && seems_right);
+  if (step_->is_contradicted) return ClockStep::Fate::peers_contradict;
+  // A round trip that spans a pause of this node allows both times, so the step must settle again.
+  if (was_contradicted && may_be_right) step_->since = now;
   return now - step_->since >= step_settles ? ClockStep::Fate::followed : ClockStep::Fate::unsettled;
 }
 

@@ -48,7 +48,7 @@ class WallTime {
   /// `follow_time`. Backwards, it is a tenth of the elapsed time, so that the hybrid clock, which never goes
   /// back, is not left ahead. A larger difference is a step. The wall time jumps at once if the peers' clocks
   /// confirm the step, and otherwise after `step_settles`. There is no jump while the median of two or more
-  /// peers agrees with the present wall time.
+  /// peers agrees with the present wall time, nor for `step_settles` after that if the median still allows it.
   /// Returns the step when the wall time jumps. A step without a jump is returned after `report_after`, and
   /// again whenever the reason for not jumping changes.
   std::optional<ClockStep> on_tick(SteadyMs now, WallMs system, const PeerMedian& peers);
@@ -63,10 +63,11 @@ class WallTime {
   struct Step {
     Ms offset{};  // The system clock minus the steady clock when the step was first seen.
     SteadyMs since{};
+    bool is_contradicted = false;  // By the peers, at the last tick.
   };
 
   void move(Ms by) { set_offset(offset() + by); }
-  [[nodiscard]] ClockStep::Fate fate_of(SteadyMs now, Ms ahead, const PeerMedian& peers) const;
+  [[nodiscard]] ClockStep::Fate fate_of(SteadyMs now, Ms ahead, const PeerMedian& peers);
 
   const Follows follows_;
   const Ms tolerance_;

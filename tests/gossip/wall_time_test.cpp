@@ -138,6 +138,23 @@ TEST_CASE("wall time: while two peers agree with it, no step is followed, howeve
   CHECK(torn.ahead() == 60s);
 }
 
+// Swarm seed 652490646: a thawed node measured round trips that spanned its pause, and jumped to its wrong system clock.
+TEST_CASE("wall time: a step that the peers contradict is not followed after a pause of the node", "[wall]") {
+  for (const Ms pause : {Ms{6s}, Ms{20s}}) {
+    Clock clock;
+    const PeerMedian exact = peer_median({{0s, 0s}, {0s, 0s}});
+    clock.error = -4'500ms;
+    clock.peers = exact;
+    clock.run(30s);
+    clock.steady += pause;
+    clock.peers = peer_median({{-pause, 0s}, {-pause, 0s}});
+    clock.run(2s);
+    clock.peers = exact;
+    clock.run(30s);
+    CHECK(clock.ahead() == 0s);
+  }
+}
+
 // A way of two seconds and one of none: half of the round trip is no more than a guess.
 TEST_CASE(
     "wall time: two peers that can agree with it and not with a step keep it, however long the ways are",
