@@ -97,6 +97,40 @@ TEST_CASE("resync: who comes back late serves nothing that was overwritten and f
   CHECK(wires.get(y, "k") == "v");
 }
 
+// Swarm seed 923642740: three members had restarted during a step of all clocks, and the fourth after it.
+TEST_CASE("resync: a member whose clock is far behind copies what it may, and ends once the clocks agree",
+          "[resync]") {
+  Wires wires;
+  auto& x = wires.add(forgetful());
+  auto& y = wires.add(joining({&x}, forgetful()));
+  settle(wires, x, y);
+  wires.set(x, "early", "v");
+  wires.erase(x, "forgotten");
+  wires.run(15s);
+  for (Wires::Node* node : {&x, &y}) {
+    node->store->sweep(100'000, wires.wall(*node));
+    REQUIRE_FALSE(node->store->gc_horizons().empty());
+    node->wall_offset = 1'600s;
+  }
+  wires.run(5s);
+  const Hlc ahead = wires.set(x, "ahead", "v").hlc;
+  wires.run(1s);
+  auto& behind = wires.add(joining({&x, &y}));
+  wires.run(180s);
+  REQUIRE(behind.logged("resync with"));
+  CHECK(behind.engine->clock_is_wrong());
+  CHECK(wires.get(behind, "early") == "v");
+  CHECK(wires.get(behind, "ahead") == "-");
+  CHECK(closed_at(behind, x.origin()).is_zero());
+  CHECK_FALSE(behind.engine->health(wires.now(behind)).caught_up);
+
+  behind.wall_offset = x.wall_offset;
+  REQUIRE(wires.run_until([&] { return closed_at(behind, x.origin()) >= ahead; }, 30s));
+  CHECK(wires.get(behind, "ahead") == "v");
+  CHECK(geolru::crdt::find_stamp(behind.store->gc_horizons(), x.origin()) >=
+        geolru::crdt::find_stamp(x.store->gc_horizons(), x.origin()));
+}
+
 TEST_CASE("resync: there is none while another peer remembers", "[resync]") {
   Wires wires;
   Setup a_while = forgetful();
