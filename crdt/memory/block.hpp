@@ -65,6 +65,9 @@ class Block {
   /// Whether the value is one of a kept key. See KeptValues.
   [[nodiscard]] bool is_kept() const { return (kept_.provenance & kept_flag) != 0; }
   void set_kept(bool is_kept) { set_flag(kept_flag, is_kept); }
+  /// Whether another node has told when the value was last used.
+  [[nodiscard]] bool is_dated() const { return (kept_.provenance & dated_flag) != 0; }
+  void set_dated() { set_flag(dated_flag, true); }
   /// Whether the entry has a stale period, whose beginning the shard has not yet noticed.
   [[nodiscard]] bool awaits_staleness() const { return (kept_.provenance & staleness_flag) != 0; }
   void set_awaits_staleness(bool awaits) { set_flag(staleness_flag, awaits); }
@@ -154,8 +157,8 @@ class Block {
   static constexpr std::uint32_t value_size_mask = 0xffffff, load_flag = 1 << 24, attributes_flag = 1 << 25;
   static constexpr unsigned home_shift = 26;
   // The parts of `Kept::provenance`.
-  static constexpr std::uint8_t provenance_mask = 0x0f, kept_flag = 0x10, staleness_flag = 0x20,
-                                copy_flag = 0x40, queued_flag = 0x80;
+  static constexpr std::uint8_t provenance_mask = 0x07, dated_flag = 0x08, kept_flag = 0x10,
+                                staleness_flag = 0x20, copy_flag = 0x40, queued_flag = 0x80;
 
   void set_flag(std::uint8_t flag, bool is_set) {
     kept_.provenance = static_cast<std::uint8_t>(is_set ? kept_.provenance | flag : kept_.provenance & ~flag);

@@ -39,7 +39,8 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
     // S3-FIFO does not record when an entry was read, so every read is treated as recent.
     const bool is_recent =
         options.eviction == Eviction::s3fifo || ticks::age_of(use.tick, now) <= ticks::age_of(since_, now);
-    if (!use.read || !is_recent) return;
+    const bool is_hearsay = options.eviction == Eviction::lru && block.is_dated() && use.tick % 2 == 0;
+    if (!use.read || !is_recent || is_hearsay) return;
     // Every owner sees a write, which has an even tick.
     const bool may_be_owned = !looks || (evictor.reports_owned_reads() && use.tick % 2 == 1);
     if (!may_be_owned && !block.is_copy() && evictor.copies().is_reviewed()) return;

@@ -49,7 +49,7 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
     visit.age_max[band] = ages[std::max<std::size_t>((band + 1) * count / UseOrder::bands, 1) - 1];
   visit.age_max.back() = ticks::mask;
   std::uint32_t recent_age = 0;
-  for (std::size_t band = 1; band < UseOrder::bands && visit.has_generations; ++band) {
+  for (std::size_t band = 0; band < UseOrder::bands && visit.has_generations; ++band) {
     recent_age = shard.evictor().cold().span_of(std::min(band + 1, ColdHand::generations_recent), now);
     visit.age_max[band] = std::max(visit.age_max[band], recent_age);
   }
@@ -85,7 +85,8 @@ std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::v
                    .provenance = block.provenance(),
                    .is_copy = block.is_copy(),
                    .is_protected = shard.evictor().kept().protects(block),
-                   .is_cold = shard.evictor().is_cold(block)});
+                   .is_cold = shard.evictor().is_cold(block),
+                   .is_undated = shard.evictor().is_undated(block)});
   });
   visit.next = range.end;
   if (range.end == Place{}) ++visit.passes_ended;

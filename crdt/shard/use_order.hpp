@@ -20,7 +20,7 @@ namespace geolru::crdt {
 /// A default-constructed UseOrder begins a walk, which `EngineStore::walk_by_use` advances. Not thread-safe.
 struct UseOrder {
   /// Number of bands. They hold about equally many entries, unless many entries were last used at one tick.
-  /// But small keys in use may outnumber all other entries. So the bands 1 to 3 reach back at least to the start of
+  /// But small keys in use may outnumber all other entries. So the bands 0 to 3 reach back at least to the start of
   /// the generation that is as many before the current one; see ColdHand.
   static constexpr unsigned bands = 8;
   /// This many bands always count as in use; see `may_be_in_use`.
@@ -62,7 +62,7 @@ struct Walked {
   unsigned band = 0;  ///< The entry's age group; 0 is the newest. Also 0 if used during the walk.
   /// Copied from the block, so that the caller can read it without the shard's lock.
   Provenance provenance{};
-  bool is_copy = false, is_protected = false, is_cold = false;  ///< Copied likewise.
+  bool is_copy = false, is_protected = false, is_cold = false, is_undated = false;  ///< Copied likewise.
 };
 
 }  // namespace geolru::crdt

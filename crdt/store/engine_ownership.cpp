@@ -12,9 +12,7 @@ void EngineStore::share_keys(const std::shared_ptr<const Owners>& owners) {
 
 bool EngineStore::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Walked>& out) {
   const WallMs now = clock_.now(wall);
-  // Generations count bytes, so they say little about a store that is limited by its number of entries.
-  const bool has_generations = options_.eviction == Eviction::lru && bytes_ > options_.capacity_bytes / 2;
-  order.visits.resize(shards_.size(), {.has_generations = has_generations});
+  order.visits.resize(shards_.size(), {.has_generations = has_generations()});
   if (order.shards_done == shards_.size()) {
     if (order.band + 1 == UseOrder::bands) return true;
     ++order.band;
@@ -57,7 +55,9 @@ void EngineStore::own(KeyHash hash, std::optional<unsigned> band, bool is_handed
   const std::size_t entries = evictor.kept().unprotected() * shards_.size();
   const bool is_small = has_evicted() && block.footprint() * entries <
                                              std::min<std::size_t>(room_, arena_->allocated_bytes()) / 3 * 2;
-  band ? evictor.place(locked.known.cell, *band, is_small, is_handed) : Evictor::protect(block);
+  using enum Evictor::Dating;
+  const Evictor::Dating dating = is_small ? as_recent : has_generations() ? by_generation : by_rank;
+  band ? evictor.place(locked.known.cell, *band, dating, is_handed) : Evictor::protect(block);
   if (copy_budget_->is_bulky(block) && evictor.is_cold(block)) {
     evictor.cold().restart();
     resume_cold_search();

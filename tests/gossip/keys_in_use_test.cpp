@@ -50,8 +50,23 @@ class Region {
     return lost_;
   }
 
+  /// Replaces the members in turn, each as soon as the one before is warm. Returns like `lost_in_replacements`.
+  std::set<std::string> lost_in_rolling_restarts(int restarts) {
+    run(20);
+    for (int i = 0; i < restarts; ++i) {
+      remove_oldest();
+      join();
+      const Wires::Node& fresh = *members_.back();
+      for (int left = 10 * steps_per_round; !fresh.engine->health(wires_.now(fresh)).warm; step())
+        REQUIRE(left-- != 0);
+    }
+    run(4);
+    return lost_;
+  }
+
  private:
   static constexpr Ms round_time{600};
+  static constexpr int steps_per_round = 12;
 
   static std::string row(std::size_t number) { return "row:" + std::to_string(number); }
   /// Returns the region's capacity for distinct values while one member is absent.
@@ -90,21 +105,21 @@ class Region {
   }
   /// In each round, every row is read once, and new pages take an eleventh of the room.
   void run(int rounds) {
-    constexpr int steps = 12;
-    for (int step = 0; step < rounds * steps; ++step) {
-      for (due_ += room() / 11 / steps; due_ >= page_bytes(); due_ -= page_bytes(), ++pages_) {
-        Wires::Node& writer = load_.is_written_abroad ? *abroad_ : *members_[pages_ % members_.size()];
-        wires_.set(writer, "page" + std::to_string(pages_), std::string(page_bytes(), 'p'));
-      }
-      for (auto i = static_cast<std::size_t>(step % steps); i < rows_; i += steps) read(row(i));
-      wires_.run(round_time / steps);
-      wires_.arrivals.clear();
-      // A row that was on its way to a new owner has arrived by now.
-      for (const std::string& key : std::exchange(missing_, {})) {
-        if (!is_held(key)) lost_.insert(key);
-      }
-      for (const Wires::Node* member : members_) member->store->sweep(1'000, wires_.wall(*member));
+    for (int i = 0; i < rounds * steps_per_round; ++i) step();
+  }
+  void step() {
+    for (due_ += room() / 11 / steps_per_round; due_ >= page_bytes(); due_ -= page_bytes(), ++pages_) {
+      Wires::Node& writer = load_.is_written_abroad ? *abroad_ : *members_[pages_ % members_.size()];
+      wires_.set(writer, "page" + std::to_string(pages_), std::string(page_bytes(), 'p'));
     }
+    for (std::size_t i = steps_++ % steps_per_round; i < rows_; i += steps_per_round) read(row(i));
+    wires_.run(round_time / steps_per_round);
+    wires_.arrivals.clear();
+    // A row that was on its way to a new owner has arrived by now.
+    for (const std::string& key : std::exchange(missing_, {})) {
+      if (!is_held(key)) lost_.insert(key);
+    }
+    for (const Wires::Node* member : members_) member->store->sweep(1'000, wires_.wall(*member));
   }
   [[nodiscard]] bool is_held(const std::string& key) const {
     return std::ranges::any_of(members_, [&](const Wires::Node* node) {
@@ -123,12 +138,22 @@ class Region {
   std::vector<Wires::Node*> members_, gone_;
   Wires::Node *abroad_ = nullptr, *follower_ = nullptr;
   std::set<std::string> missing_, lost_;
-  std::size_t rows_ = 0, pages_ = 0, due_ = 0;
+  std::size_t rows_ = 0, pages_ = 0, due_ = 0, steps_ = 0;
 };
 
 TEST_CASE("keys in use: they outlast a hand-over of large values") {
   Region region{{.page_bytes = 500'000, .is_written_abroad = true, .follower_bytes = capacity, .seed = 2}};
   CHECK(region.lost_in_replacements().empty());
+}
+
+TEST_CASE("keys in use: they outlast rolling restarts without a pause") {
+  Load load{.seed = 1};
+  SECTION("with two copies") { load.follower_bytes = capacity; }
+  SECTION("with one copy") { load.copies = 1; }
+  SECTION("among smaller values") {
+    load = {.page_bytes = 30'000, .row_bytes = 30'000, .follower_bytes = capacity, .seed = 1};
+  }
+  CHECK(Region{load}.lost_in_rolling_restarts(12).empty());
 }
 
 TEST_CASE("keys in use: they stay if a follower is too small to hold them") {

@@ -231,10 +231,12 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   // The switch to zones follows the hand-over of the last old node at once, so `before` misses its values.
   const bool was_handed = walk_->replaces_all && !value.is_copy;
   const bool was_own = (walk_->before.owns(hash) || was_handed) && !is_copy_from_start(value, walk_->before);
+  // The order of this node's first copy says nothing about the use of its values, and must not make them recent.
+  const bool seems_old = is_bulk || (value.is_undated && is_copy_from_start(value, walk_->before));
   const Item item{
       .meta = value.meta,
       .bytes = value.block->footprint(),
-      .band = static_cast<std::uint8_t>(is_bulk ? crdt::UseOrder::bands - 1 : value.band),
+      .band = static_cast<std::uint8_t>(seems_old ? crdt::UseOrder::bands - 1 : value.band),
       .may_be_in_use = may_be_in_use,
       .is_given_up = !is_bulk && (may_be_last || (!comes_back && was_own && !walk_->after.owns(hash))),
       .is_protected = value.is_protected};
