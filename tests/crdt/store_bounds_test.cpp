@@ -15,6 +15,18 @@ constexpr Ms ttl{3'600'000};
 constexpr std::size_t stub_cost = 64;           // of one among few, its share of a bucket included
 constexpr std::size_t table_cost = 64 * 1'024;  // of the index that a shard has grown, and keeps
 
+TEST_CASE("capacity: a store of 64 entries evicts the oldest, whatever its keys", "[store]") {
+  for (int keys = 0; keys < 50; ++keys) {
+    Store store{{.capacity_entries = 64}, self};
+    const auto key = [&](int number) { return std::to_string(keys) + ':' + std::to_string(number); };
+    for (int i = 0; i < 200; ++i) {
+      store.set(key(i), "v", ttl, at(0));
+      if (i >= 64) REQUIRE_FALSE(store.ttl(key(i - 64), at(0)));
+    }
+    CHECK(store.stats().live == 64);
+  }
+}
+
 TEST_CASE("capacity: with one shard, entries leave in exact LRU order", "[store]") {
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     INFO("seed " << seed);

@@ -195,7 +195,7 @@ TEST_CASE("room: expired values go before live ones, without a sweep", "[store]"
 
 TEST_CASE("room: an expired value goes before live ones, however it came", "[store]") {
   // One entry too many each time.
-  Store store{{.capacity_entries = limits::entries_exact, .shards = 1}, self};
+  Store store{{.capacity_entries = 64, .shards = 1}, self};
   for (int i = 0; i < 24; ++i) store.set("live" + std::to_string(i), "v", ttl, at(0));
   for (int i = 0; i < 10; ++i) {
     // Long to live, and then not.
