@@ -194,7 +194,9 @@ class Arena {
   }
   [[nodiscard]] std::byte* first_paged() const { return range_.begin() + range_.size() / 2; }
   [[nodiscard]] std::size_t live_bytes(std::size_t area) const;
-  [[nodiscard]] std::size_t excess_bytes() const;
+  [[nodiscard]] std::size_t excess_bytes() const {
+    return held_bytes() - std::min(held_bytes(), allocated_bytes());
+  }
   [[nodiscard]] std::size_t allowance_for_partial_slabs() const;
   [[nodiscard]] std::size_t excess_max() const;
   [[nodiscard]] std::size_t lag_of_round() const;

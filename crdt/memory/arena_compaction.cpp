@@ -57,8 +57,6 @@ std::size_t Arena::live_bytes(std::size_t area) const {
   return live;
 }
 
-std::size_t Arena::excess_bytes() const { return held_bytes() - std::min(held_bytes(), allocated_bytes()); }
-
 /// Returns the extra unused memory that a small cache tolerates in partly used slabs. Large caches get none.
 std::size_t Arena::allowance_for_partial_slabs() const {
   return partial_slabs_bytes - std::min(partial_slabs_bytes, capacity_ / 16);

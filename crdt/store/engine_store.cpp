@@ -62,12 +62,6 @@ void fold_gc_horizons(Stamps& gc_horizons) {
 
 }  // namespace
 
-/// Must be called under the shard's lock, because a GC horizon may just have risen by forgetting the stub of
-/// the key that is being merged.
-bool EngineStore::is_outdated(const ApplyRules& rules) const {
-  return rules.gc_horizons_revision && *rules.gc_horizons_revision != gc_horizons_revision();
-}
-
 GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitted, const ApplyRules& rules,
                                           WallMs wall) {
   const Meta& meta = in.meta;

@@ -17,8 +17,7 @@ class Overdraft {
 
   /// Adds up to `wanted` bytes, as long as the overdraft stays within `limit`. Returns the bytes added.
   std::size_t draw(std::size_t wanted, std::size_t limit) {
-    std::size_t before = bytes();
-    std::size_t added = 0;
+    std::size_t before = bytes(), added = 0;
     do {
       added = std::min(wanted, limit - std::min(limit, before));
     } while (!bytes_.compare_exchange_weak(before, before + added, std::memory_order_relaxed));

@@ -124,10 +124,6 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
 
 StoreCore::~StoreCore() = default;
 
-LookupKey StoreCore::lookup_key(KeyHash key_hash, std::string_view key) const {
-  return {key_hash, placement_.place_of(key_hash), key};
-}
-
 GEOLRU_FLATTEN LookupKey StoreCore::prepare_write(std::string_view key) const {
   const LookupKey wanted = lookup_key(hash(key), key);
   shards_[shard_of(wanted.place)]->prefetch_for_write(wanted.place);

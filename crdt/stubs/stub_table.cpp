@@ -162,8 +162,7 @@ void StubTable::tidy(std::size_t b, std::size_t spare_rows) noexcept try {
 }
 
 bool StubTable::is_sound() const {
-  std::size_t stubs = 0;
-  std::size_t footprints = 0;
+  std::size_t stubs = 0, footprints = 0;
   for (std::size_t b = 0; b < buckets_.size(); ++b) {
     if (b == 0 ? buckets_[b].first() != Place{} : buckets_[b].first() <= buckets_[b - 1].first())
       return false;
