@@ -111,6 +111,15 @@ TEST_CASE("an entry that was handed over in the last band is the first to be evi
   CHECK(store.get("0", walk_time));
 }
 
+TEST_CASE("the date that a neighbour's offer gives an entry is not reported as a read") {
+  Store store{{.capacity_bytes = 8 << 20, .shards = 1}, Origin{1}};
+  write_numbers(store, 0, 50);
+  store.own(store.hash("7"), 0, true);
+  store.own(store.hash("8"), 0, true);
+  REQUIRE(store.get("8", walk_time));
+  CHECK(store.collect_hits() == std::vector{store.hash("8")});
+}
+
 TEST_CASE("a neighbour's offer of an idle copy does not age an entry that was used here since") {
   Store store{{.capacity_bytes = 8 << 20, .capacity_entries = 50, .shards = 1}, Origin{1}};
   write_numbers(store, 0, 50);

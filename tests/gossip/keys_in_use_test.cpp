@@ -64,6 +64,29 @@ class Region {
     return lost_;
   }
 
+  /// Adds a member, and returns the bands in which it offers pages that have long been cold.
+  std::set<unsigned> bands_offered_by_joiner() {
+    run(20);
+    std::set<crdt::KeyHash> cold;
+    for (std::size_t i = 0; i < pages_; ++i) cold.insert(abroad_->store->hash("page" + std::to_string(i)));
+    run(6);
+    join();
+    wires_.run(round_time);
+    std::set<unsigned> bands;
+    for (const Wires::Arrival& arrival : wires_.arrivals) {
+      if (arrival.from != members_.back()->index) continue;
+      const auto message =
+          decode(payload_of(arrival.frame),
+                 {.max_ttl = hour, .hash_seed = crdt::cluster_seed(std::to_string(load_.seed))});
+      const auto* const offer = std::get_if<ReceivedHandover>(&std::get<Received>(message));
+      if (offer == nullptr) continue;
+      for (const crdt::Incoming& record : offer->records) {
+        if (cold.contains(record.meta.hash)) bands.insert(offer->band);
+      }
+    }
+    return bands;
+  }
+
  private:
   static constexpr Ms round_time{600};
   static constexpr int steps_per_round = 12;
@@ -147,13 +170,23 @@ TEST_CASE("keys in use: they outlast a hand-over of large values") {
 }
 
 TEST_CASE("keys in use: they outlast rolling restarts without a pause") {
-  Load load{.seed = 1};
-  SECTION("with two copies") { load.follower_bytes = capacity; }
-  SECTION("with one copy") { load.copies = 1; }
-  SECTION("among smaller values") {
-    load = {.page_bytes = 30'000, .row_bytes = 30'000, .follower_bytes = capacity, .seed = 1};
-  }
-  CHECK(Region{load}.lost_in_rolling_restarts(12).empty());
+  Region region{{.follower_bytes = capacity, .seed = 1}};
+  CHECK(region.lost_in_rolling_restarts(12).empty());
+}
+
+TEST_CASE("keys in use: they outlast rolling restarts with only one copy") {
+  Region region{{.copies = 1, .seed = 1}};
+  CHECK(region.lost_in_rolling_restarts(12).empty());
+}
+
+TEST_CASE("keys in use: they outlast rolling restarts among values of their own size") {
+  Region region{{.page_bytes = 30'000, .row_bytes = 30'000, .follower_bytes = capacity, .seed = 1}};
+  CHECK(region.lost_in_rolling_restarts(12).empty());
+}
+
+TEST_CASE("keys in use: a new member does not offer its first copy as recently used") {
+  Region region{{.seed = 1}};
+  CHECK(region.bands_offered_by_joiner() == std::set{crdt::UseOrder::bands - 1});
 }
 
 TEST_CASE("keys in use: they stay if a follower is too small to hold them") {
