@@ -18,7 +18,7 @@ inline constexpr Ms drift_max{60'000};
 // The store.
 inline constexpr std::size_t shards_max = 64;
 /// A shard of up to this many entries is an exact LRU and evicts expired entries first. A larger one samples.
-inline constexpr std::size_t entries_exact = 64 + 1;  // A write adds its entry before it evicts.
+inline constexpr std::size_t entries_exact = 64 + 1;         // A write adds its entry before it evicts.
 inline constexpr std::size_t generations_per_turnover = 10;  ///< See ColdHand.
 /// A member reports `kept_full` from this percentage of the kept values' room. With 100, the report would
 /// flicker, because each eviction brings them just below their limit.
