@@ -46,7 +46,7 @@ ClockStep::Fate WallTime::fate_of(SteadyMs now, Ms ahead, const PeerMedian& peer
   const bool may_be_right = peers.peers >= 2 && peers.allows(Ms{0}, tolerance_);
   const bool was_contradicted = std::exchange(step_->is_contradicted, may_be_right && seems_right);
   if (step_->is_contradicted) return ClockStep::Fate::peers_contradict;
-  // A round trip that spans a pause of this node allows both times, so the step must settle again.
+  // A round trip that spans a pause is too long to tell which clock is right, so the step must settle again.
   if (was_contradicted && may_be_right) step_->since = now;
   return now - step_->since >= step_settles ? ClockStep::Fate::followed : ClockStep::Fate::unsettled;
 }

@@ -63,7 +63,7 @@ class WallTime {
   struct Step {
     Ms offset{};  // The system clock minus the steady clock when the step was first seen.
     SteadyMs since{};
-    bool is_contradicted = false;  // By the peers, at the last tick.
+    bool is_contradicted = false;  // The peers contradicted the step at the last tick.
   };
 
   void move(Ms by) { set_offset(offset() + by); }

@@ -13,8 +13,8 @@ namespace geolru::gossip {
 
 class RepeatedWrites : Component {
  public:
-  /// The records that the follower must learn, or it would accept older values from a member that lacks them. Those
-  /// that were `made` of its writes replace its rows. The `others` are stubs, and records that an unanswered set lost to.
+  /// Records for the follower, without which it could accept older values from a later member. The records in `made`
+  /// replace its rows. `others` has the stubs that its sets became, and the records that beat its unanswered sets.
   struct Notices {
     std::vector<crdt::Meta> made, others;
   };

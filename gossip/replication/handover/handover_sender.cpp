@@ -231,7 +231,7 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   // The switch to zones follows the hand-over of the last old node at once, so `before` misses its values.
   const bool was_handed = walk_->replaces_all && !value.is_copy;
   const bool was_own = (walk_->before.owns(hash) || was_handed) && !is_copy_from_start(value, walk_->before);
-  // The order of this node's first copy says nothing about the use of its values, and must not make them recent.
+  // A new member's catch-up delivers values in no order of use, so it offers the unread ones in the oldest band.
   const bool seems_old = is_bulk || (value.is_undated && is_copy_from_start(value, walk_->before));
   const Item item{
       .meta = value.meta,
