@@ -1,4 +1,4 @@
-// tests/gossip/snapshot_test.cpp – the encoding of snapshots, and the file that version 1 of the format wrote.
+// tests/gossip/snapshot_test.cpp – the encoding of snapshots, and the files that earlier releases wrote.
 #include "gossip/snapshot/snapshot.hpp"
 #include "crdt/store/store.hpp"
 
@@ -39,10 +39,29 @@ SavedState state_of(crdt::Store& store) {
           .last_down_since = saved_at};
 }
 
-std::string snapshot_of(crdt::Store& store) {
+std::string snapshot_of(crdt::Store& store, const SavedState& state) {
   std::string file;
-  snapshot::write(store, "shop", state_of(store), saved_at, [&](std::string_view bytes) { file += bytes; });
+  snapshot::write(store, "shop", state, saved_at, [&](std::string_view bytes) { file += bytes; });
   return file;
+}
+
+std::string snapshot_of(crdt::Store& store) { return snapshot_of(store, state_of(store)); }
+
+std::string recorded_path(const std::string& name) {
+  return tests::source_file("gossip/wire/recorded/snapshot_" + name + ".bin");
+}
+
+std::string recorded_snapshot(const std::string& name) {
+  std::ifstream in{recorded_path(name), std::ios::binary};
+  return {std::istreambuf_iterator<char>{in}, {}};
+}
+
+/// Returns the recorded snapshot of this name, which a release wrote from the same store and state as `today`.
+/// GEOLRU_RECORD_SNAPSHOT=NAME records a new sample from `today`. Existing samples are never rewritten.
+std::string sample(const std::string& name, const std::string& today) {
+  if (const char* wanted = std::getenv("GEOLRU_RECORD_SNAPSHOT"); wanted != nullptr && wanted == name)
+    std::ofstream{recorded_path(name), std::ios::binary} << today;
+  return recorded_snapshot(name);
 }
 
 snapshot::Restored restore_from(std::string_view file, crdt::Store& store, WallMs now = saved_at + 1s,
@@ -92,19 +111,7 @@ void write_every_kind(crdt::Store& store) {
   store.adopt_gc_horizons({{other_writer, Hlc::at(then - 1min)}});
 }
 
-void check_every_kind(crdt::Store& store, const snapshot::Restored& restored) {
-  CHECK(restored.state.identity == 42);
-  CHECK(restored.state.share == HeldShare{.owners = 43, .up_to = Hlc::at(saved_at - 2s)});
-  CHECK(restored.state.closed.ms() == saved_at);
-  CHECK(restored.state.watermarks ==
-        Stamps{{saver, restored.state.closed}, {other_writer, Hlc::at(saved_at - 1s)}});
-  CHECK(restored.state.down_since == saved_at);
-  CHECK(restored.state.was_confirmed);
-  CHECK(restored.state.doubted_up_to.is_zero());
-  CHECK(restored.state.last_down_since == saved_at);
-  CHECK(restored.state.witness_since == saved_at - 1h);
-  CHECK(restored.state.awaited == std::vector{other_writer});
-  CHECK(restored.state.included == std::vector{saver, Origin{5}});
+void check_every_record(crdt::Store& store) {
   CHECK(store.gc_horizons() == Stamps{{other_writer, Hlc::at(saved_at - 70s)}});
   CHECK(store.check().empty());
 
@@ -133,6 +140,23 @@ void check_every_kind(crdt::Store& store, const snapshot::Restored& restored) {
   CHECK(store.get_held("loaded", later));  // Still there for stale_if_error.
 }
 
+void check_every_kind(crdt::Store& store, const snapshot::Restored& restored) {
+  CHECK(restored.state.identity == 42);
+  CHECK(restored.state.share == HeldShare{.owners = 43, .up_to = Hlc::at(saved_at - 2s)});
+  CHECK(restored.state.closed.ms() == saved_at);
+  CHECK(restored.state.watermarks ==
+        Stamps{{saver, restored.state.closed}, {other_writer, Hlc::at(saved_at - 1s)}});
+  CHECK(restored.state.down_since == saved_at);
+  CHECK(restored.state.was_confirmed);
+  CHECK(restored.state.doubted_up_to.is_zero());
+  CHECK(restored.state.last_down_since == saved_at);
+  CHECK(restored.state.witness_since == saved_at - 1h);
+  CHECK(restored.state.awaited == std::vector{other_writer});
+  CHECK(restored.state.included == std::vector{saver, Origin{5}});
+  CHECK_FALSE(restored.state.has_outrun_peer);
+  check_every_record(store);
+}
+
 /// Returns whether an old value with this tag, which arrives from a peer after the restart, is served.
 bool serves_late_arrival(crdt::Store& store, std::string_view tag) {
   crdt::Store peer{snapshot_store(), other_writer};
@@ -157,11 +181,65 @@ TEST_CASE("snapshot: every kind of record and the engine's state come back", "[s
 
 TEST_CASE("snapshot: the file that each version wrote still loads", "[snapshot]") {
   const std::uint32_t version = GENERATE(1U, snapshot::format_version);
-  std::ifstream in{tests::source_file("gossip/wire/recorded/snapshot_") + std::to_string(version) + ".bin",
-                   std::ios::binary};
-  const std::string file{std::istreambuf_iterator<char>{in}, {}};
   crdt::Store store{snapshot_store(), Origin{8}};
-  check_every_kind(store, restore_from(file, store));
+  check_every_kind(store, restore_from(recorded_snapshot(std::to_string(version)), store));
+}
+
+TEST_CASE("snapshot: a flush that release 0.7 wrote still applies, with the true GC horizon", "[snapshot]") {
+  const int version = GENERATE(1, 2);
+  const bool is_recorded = GENERATE(true, false);
+  CAPTURE(version, is_recorded);
+  // In one of the samples, the writer of the flush has forgotten nothing.
+  const Stamps gc_horizons = version == 1 ? Stamps{} : Stamps{{saver, Hlc::at(saved_at - 9s)}};
+  crdt::Store before{snapshot_store(), saver}, after{snapshot_store(), Origin{8}};
+  before.adopt_gc_horizons(gc_horizons);
+  before.set("page", "flushed", 1h, saved_at - 3s);
+  before.set("session", "kept", 1h, saved_at - 3s, tagged_with(before, "geolru:db2"));
+  before.erase_tag(crdt::database_zero, saved_at - 2s);
+  before.set("later", "new", 1h, saved_at - 1s, {.is_hash = version == 2});
+  const SavedState state = state_of(before);
+  const std::string today = snapshot_of(before, state);
+  const std::string file = is_recorded ? sample(std::to_string(version) + "_flush", today) : today;
+
+  REQUIRE(int{file.at(snapshot::magic.size())} == version);
+  const snapshot::Restored restored = restore_from(file, after);
+  CHECK(restored.state == state);
+  CHECK(restored.values_saved == 2);
+  CHECK(after.check().empty());
+  CHECK(after.gc_horizons() == gc_horizons);
+  CHECK(after.flushed_at() == before.flushed_at());
+  CHECK(served_by(after, "page") == "-");
+  CHECK(served_by(after, "session") == "kept");
+  CHECK(served_by(after, "later") == "new");
+  const std::string tag = GENERATE("in database 0", "geolru:db2");
+  CHECK(serves_late_arrival(after, tag) == (tag == "geolru:db2"));
+}
+
+TEST_CASE("snapshot: either flag of release 0.7 for an outrun peer rules a late start out", "[snapshot]") {
+  const std::string name = GENERATE("1_outrun", "2_outrun", "2_outrun_unconfirmed");
+  const bool is_recorded = GENERATE(true, false);
+  CAPTURE(name, is_recorded);
+  crdt::Store before{snapshot_store(), saver}, after{snapshot_store(), Origin{8}};
+  write_every_kind(before);
+  if (name == "2_outrun") before.set("fields", "v", 1h, saved_at, {.is_hash = true});
+  SavedState state = state_of(before);
+  state.has_outrun_peer = true;
+  state.holds_all = name == "2_outrun";  // This flag and `was_confirmed` share a byte with the other.
+  state.was_confirmed = name != "2_outrun_unconfirmed";
+  if (!state.was_confirmed) state.doubted_up_to = state.closed;
+  const std::string today = snapshot_of(before, state);
+  const std::string file = is_recorded ? sample(name, today) : today;
+
+  REQUIRE(int{file.at(snapshot::magic.size())} == name.front() - '0');
+  CHECK(restore_from(file, after).state == state);
+  CHECK(served_by(after, "fields") == (name == "2_outrun" ? "v" : "-"));
+  check_every_record(after);
+
+  crdt::StoreOptions keeping = snapshot_store();
+  keeping.key_rules.add("plain", crdt::KeyRule::none);
+  crdt::Store late{keeping, Origin{8}};
+  CHECK_THROWS_WITH(restore_from(file, late, saved_at + 11min), ContainsSubstring("outlasted the reserve"));
+  CHECK(restore_from(recorded_snapshot("2"), late, saved_at + 11min).is_late);  // That sample has no flag.
 }
 
 TEST_CASE("snapshot: only a hash or an unconfirmed node needs version 2", "[snapshot]") {
