@@ -11,12 +11,13 @@ import subprocess
 from certificates import Authority
 from harness import case, eventually, expect, joined
 from processes import Node
-from release import RELEASES, TOP, V0_1, V0_5, built, lines_up_to
+from release import RELEASES, TOP, V0_1, V0_5, builds_all, built, lines_up_to
 
 
 def for_each_release(claim, releases=built):
     """Registers a function of the world and a release as one case for each release, by default if built."""
     def register(function):
+        assert releases or not builds_all(), f"no release is left for the case {claim!r}"
         for release in releases:
             case(claim.format(release.version))(functools.partial(function, release=release))
     return register

@@ -1,4 +1,8 @@
-"""Releases before 0.7 ignore a FLUSHDB of database 0 alone, and yet serve no value that it has removed."""
+"""FLUSHDB of database 0 removes its values from the nodes of every release.
+
+Release 0.7 and later ones apply the flush, and keep the other databases. Earlier releases ignore it, so
+today's nodes must protect them. Those cases run only with --all-releases.
+"""
 from command_lines import for_each_release
 from harness import eventually, expect
 from mixed_followers import WITH_FOLLOWERS
@@ -8,6 +12,7 @@ from release import RELEASES
 from server import both_versions
 
 BEFORE_FLUSHES = [each for each in WITH_ATOMIC_CALLS if each in RELEASES[:6]]
+WITH_FLUSHES = [each for each in RELEASES[6:] if each.is_built]
 FOLLOWER = r"""
 import geolru, socket, sys, time
 cache = geolru.Cache(cluster=sys.argv[1], region='eu', seeds=[sys.argv[2]], follow=True, codec='raw')
@@ -32,6 +37,37 @@ def wait_for(servers, page, session):
         reads = [["SELECT", 0], ["GET", "page"], ["SELECT", 2], ["GET", "session"]]
         eventually(lambda: client.pipeline(reads)[1::2] == [page, session],
                    f"{server.program} has {page} and {session}", 30)
+
+
+@for_each_release("flush: members of {} and of today apply each other's, and keep the other databases",
+                  WITH_FLUSHES)
+def _(world, release):
+    with both_versions(world, release) as (released, today):
+        old = join(released, [])
+        pair = [old, join(today, [old])]
+        for flusher in pair:
+            fill(flusher)
+            wait_for(pair, b"old", b"ada")
+            flusher.connect()("FLUSHDB")
+            wait_for(pair, None, b"ada")
+
+
+@for_each_release("flush: a snapshot keeps it through an upgrade from {} and a rollback", WITH_FLUSHES)
+def _(world, release):
+    with both_versions(world, release) as starters:
+        for number, (before, after) in enumerate((starters, starters[::-1])):
+            flags = ["--snapshot-dir", world.log_dir / f"snapshot-{number}"]
+            unaware, flusher = join(after, []), join(before, [], *flags)
+            unaware.connect()("SET", "only there", "old")
+            fill(flusher)
+            expect(flusher.connect().pipeline([["WAIT", 1, 20], ["FLUSHDB"]])[1] == "OK", "the flush failed")
+            flusher.stop()
+            pair = [unaware, join(after, [unaware], *flags)]
+            for client in (server.connect() for server in pair):
+                eventually(lambda: client("GET", "only there") is None, "the restored flush applies", 30)
+            wait_for(pair, None, b"ada")
+            for server in pair:
+                server.stop()
 
 
 @for_each_release("flush: beside a member of {}, it clears all databases and logs why", BEFORE_FLUSHES)

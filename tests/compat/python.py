@@ -19,6 +19,7 @@ MODULES["0.3"] = MODULES["0.2"] | {"geolru.asgi": ["lifespan"], "geolru.django_s
 MODULES["0.4"] = MODULES["0.3"]
 MODULES["0.5"] = MODULES["0.4"] | {"geolru.dogpile": ["GeolruBackend"]}
 MODULES["0.6"] = MODULES["0.5"]
+MODULES["0.7"] = MODULES["0.6"]
 
 
 def variables_for(release, build):

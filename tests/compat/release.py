@@ -146,7 +146,10 @@ V0_5 = Release("0.5", "c9673c7140338c6f5dd9ea0dc927f01e4edcb5b9", ("demo", "serv
 # Protocols 5 to 10, and snapshot format 2.
 V0_6 = Release("0.6", "a820c85c540db322a7b103be7c128e9356d45109", ("demo", "server", "python"),
                ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.6.0"))
-RELEASES = (V0_1, V0_2, V0_3, V0_4, V0_5, V0_6)
+# Protocols 5 to 11, and snapshot format 2 with flushes and the two flags for forgotten writes.
+V0_7 = Release("0.7", "8fff79e13e1a02fe2c14e172f1bfcae73e281ab2", ("demo", "server", "python"),
+               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.7.0"))
+RELEASES = (V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7)
 
 # The releases that this run builds. `run` chooses them before it imports the cases.
 built = [RELEASES[-1]]
