@@ -10,10 +10,16 @@ from command_lines import expect_shape, flags_in, for_each_release, kept_keys_fo
 from harness import eventually, expect, poll
 from release import RELEASES, TOP, V0_2, lines_up_to
 
-# The server's harness has the same module name as that of the end-to-end cases.
-_spec = importlib.util.spec_from_file_location("server_harness", TOP / "tests/server/harness.py")
-servers = importlib.util.module_from_spec(_spec)
-_spec.loader.exec_module(servers)
+
+def import_as(name, path):
+    """Imports a file whose own module name is taken by a file of the end-to-end cases or the demo."""
+    spec = importlib.util.spec_from_file_location(name, TOP / path)
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+servers = import_as("server_harness", "tests/server/harness.py")
 
 WITH_SERVER = RELEASES[1:]
 BUILT_WITH_SERVER = [each for each in WITH_SERVER if each.is_built]
