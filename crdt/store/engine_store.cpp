@@ -2,7 +2,6 @@
 #include "crdt/store/engine_store.hpp"
 
 #include <algorithm>
-#include <compare>
 
 #include "crdt/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
@@ -16,22 +15,18 @@ std::size_t bytes_of(const Incoming& in) {
          Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
 }
 
-/// Returns whether a stub has overtaken its value. The early lane of a late stream sends stubs, and so does a
-/// full node that repairs a peer, while the writer's stream still carries the values.
-bool lacks_value(Shard& shard, const Known& known, WallMs now) {
-  return shard.may_revive(known, now) &&
-         (known.absence() == Absence::never_came || known.absence() == Absence::doubtful);
+/// Returns the record that `merge` takes for the result of `Shard::find`.
+HeldRecord held_record(const Shard& shard, const LookupKey& key, const Known& known) {
+  if (!known) return {};
+  return {as_incoming(shard.meta_of(key, known), known.block()), known.absence()};
 }
 
-/// Returns true if `served`, the key's readable entry or null, shows that no forgotten write has ended `value`.
-/// It must have the value's tags, and be above the GC horizon that a pending resync will adopt.
-///
-/// `apply` normally discards a value whose version is old enough to lose to a forgotten write. An amendment's
-/// version is about as old as the value that it amends, so without this exception `apply` would discard
-/// amended values whenever the sender lags a little.
-bool rules_out_forgotten(const Block* served, const Block& value, const GcFloor& gc_floor) {
-  return served != nullptr && !gc_floor.is_pending_for(served->as_of()) &&
-         std::ranges::includes(served->attributes().tags(), value.attributes().tags());
+/// In a resync, confirms the key's entry if the peer holds the value of the same version.
+void confirm_if_same(Shard& shard, const LookupKey& key, const Incoming& in, Confirming part) {
+  if (!in.has_value && !in.is_held && in.large_bytes == 0) return;
+  const Known held = shard.find(key);
+  if (held.cell && shard.meta_of(key, held).version() == in.meta.version())
+    shard.confirm(held.cell, key.place, part);
 }
 
 /// Ends a change that `commit` runs, without a write and with this result.
@@ -72,76 +67,84 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
   }
   if (in.has_value && hash(in.key) != meta.hash) return Applied::refused;
   const LookupKey key = lookup_key(meta.hash, in.key);
-  std::optional<Absence> no_space;
-  if (in.has_value || in.large_bytes != 0) no_space = why_no_space(key, bytes_of(in));
+  MergeFacts facts{.now = now, .unsafe_up_to = rules.unsafe_up_to};
+  if (in.has_value || in.large_bytes != 0) facts.no_space = why_no_space(key, bytes_of(in));
   // The value is copied before the lock is taken. The copy is seldom wasted.
   BlockRef block;
-  if (in.has_value && !no_space && meta.expires() > now && meta.stamp.hlc > rules.unsafe_up_to)
+  if (may_keep_value(in, facts))
     block = BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc, in.attributes)};
   if (is_tag_erase(meta)) erased_tags_.prepare(tag_of(meta.hash));
   Applied applied = Applied::unchanged;
   commit(key, [&](Shard& shard) -> std::optional<Stored> {
-    Stored stored{.stamp = meta.stamp};
     if (!rules.precedes_loads) shard.loads.record_came(meta.hash, meta.version());
     follower_rows_.record_came(meta);
     if (is_outdated(rules)) return refuse(applied, Applied::outdated);
     const Known known = shard.find(key);
-    const bool is_doubtful =
-        meta.as_of <= rules.unsafe_up_to &&
-        !(block && rules_out_forgotten(shard.served(known, key, now), *block, gc_floor_));
-    if (is_doubtful) block = {};
-    const Meta before = known ? shard.meta_of(key, known) : Meta{};
-    const std::weak_ordering order =
-        known ? compare(as_incoming(before, known.block()), in) : std::weak_ordering::less;
-    const bool wins = order < 0 || (order == 0 && block && lacks_value(shard, known, now));
-    if (meta.stamp.origin != self() && rules.forwards) {
-      shard.displaced().add(key.place, Hlc::at(now));
-    } else if (meta.stamp.origin != self() && wins && known && before.stamp.origin == self()) {
-      shard.displaced().add(key.place, before.stamp.hlc);
-    }
+    add_locked_facts(facts, shard, key, known, in);
+    const HeldRecord held = held_record(shard, key, known);
+    const Merged merged = merge(held, in, facts);
+
+    const bool wins = merged.holds != Merged::Holds::held_record;
+    const Meta& before = held.record.meta;
+    const Origin own = self();
+    if (meta.stamp.origin != own && (rules.forwards || (wins && before.stamp.origin == own)))
+      shard.displaced().add(key.place, rules.forwards ? Hlc::at(now) : before.stamp.hlc);
     // An erase that loses against a later one still voids loads. Only a repetition of the held one does not.
     if (is_tag_erase(meta) && (wins || before.version() != meta.version())) note_tag_erase(meta);
-    const Streams streams = rules.streams();
     if (rules.confirms != Confirming{}) shard.prepare_confirming();
+    const Streams streams = rules.streams();
+    std::optional<Stored> stored;
     if (wins) {
       if (!shard.origins().can_add(meta.stamp.origin)) return refuse(applied, Applied::refused);
-      if (meta.version() <= shard.cleared()) block = {};
-      Absence absence = is_doubtful ? Absence::doubtful : Absence::never_came;
-      if (block && shard.is_tag_erased(*block, meta.as_of)) {
-        block = {};
-        absence = Absence::tag_erased;
-      }
-      stored.block = shard.put(meta, key, known, std::move(block),
-                               {.provenance = rules.provenance,
-                                .at = wall,
-                                .absence = no_space.value_or(absence),
-                                .streams = streams,
-                                .is_from_afar = rules.is_from_afar});
-      applied = stored.block != nullptr ? Applied::stored : Applied::stubbed;
-      if (no_space == Absence::turned_away) ++shard.turned_away;
-      if (no_space == Absence::too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
+      if (merged.holds == Merged::Holds::incoming_stub) block = {};
+      stored = put_winner(shard, meta, key, known, std::move(block), merged.absence, rules, wall);
+      applied = stored->block != nullptr ? Applied::stored : Applied::stubbed;
     } else if (streams != Streams::nobody) {
       shard.note_change(key, known, streams);
     }
     if (streams != Streams::nobody) note_change(key.place);
-    const bool is_held_there = in.has_value || in.is_held || in.large_bytes != 0;
-    if (rules.confirms != Confirming{} && is_held_there) {
-      const Known held = wins ? shard.find(key) : known;
-      if (held.cell && shard.meta_of(key, held).version() == meta.version())
-        shard.confirm(held.cell, key.place, rules.confirms);
-    }
-    if (applied == Applied::stored && !rules.is_missed)
-      stored.may_go = shard.evictor().may_go_for(meta.hash, *stored.block);
-    // A burst of stubs, as after a cut, must not flush what is read here either. If keys are shared, eviction
-    // prefers unread entries anyway.
-    if (applied == Applied::stubbed && !shard.evictor().shares_keys()) stored.may_go = MayGo::unread;
-    return applied == Applied::unchanged ? std::nullopt : std::optional{stored};
+    if (rules.confirms != Confirming{}) confirm_if_same(shard, key, in, rules.confirms);
+    return stored;
   });
   // Even a clear that lost voids loads.
   const bool is_flush = meta.deleted && meta.hash == flush_hash;
   if (applied != Applied::outdated && (is_flush || (meta.hash == clear_hash && applied != Applied::refused)))
     spread_clear(meta.version(), false, is_flush);
   return applied;
+}
+
+/// Adds the facts that may change until the key's shard is locked.
+void EngineStore::add_locked_facts(MergeFacts& facts, const Shard& shard, const LookupKey& key,
+                                   const Known& known, const Incoming& in) const {
+  facts.cleared = shard.cleared();
+  facts.is_tag_erased =
+      erased_tags_.is_prepared() && erased_tags_.covers(Attributes{in.attributes}, in.meta.as_of);
+  if (in.meta.as_of > facts.unsafe_up_to) return;
+  const Block* const served = shard.served(known, key, facts.now);
+  facts.is_held_current = served != nullptr && !gc_floor_.is_pending_for(served->as_of());
+}
+
+/// Stores a peer's record that has won the merge. Without a block, it becomes a stub with this `absence`.
+StoreCore::Stored EngineStore::put_winner(Shard& shard, const Meta& meta, const LookupKey& key,
+                                          const Known& known, BlockRef&& block, Absence absence,
+                                          const ApplyRules& rules, WallMs wall) {
+  Stored stored{.stamp = meta.stamp};
+  stored.block = shard.put(meta, key, known, std::move(block),
+                           {.provenance = rules.provenance,
+                            .at = wall,
+                            .absence = absence,
+                            .streams = rules.streams(),
+                            .is_from_afar = rules.is_from_afar});
+  if (stored.block != nullptr) {
+    if (!rules.is_missed) stored.may_go = shard.evictor().may_go_for(meta.hash, *stored.block);
+    return stored;
+  }
+  if (absence == Absence::turned_away) ++shard.turned_away;
+  if (absence == Absence::too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
+  // A burst of stubs, as after a cut, must not flush what is read here either. If keys are shared, eviction
+  // prefers unread entries anyway.
+  if (!shard.evictor().shares_keys()) stored.may_go = MayGo::unread;
+  return stored;
 }
 
 void EngineStore::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks) {
