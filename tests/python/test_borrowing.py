@@ -132,12 +132,34 @@ def test_a_load_is_cancelled_with_the_caller_whose_session_it_uses(clock, way):
 
 
 def test_an_expired_value_does_not_leave_a_borrowing_load_behind(clock):
-    cache, hung = geolru.Cache(clock=clock, ttl=10, stale_if_error=60), Session()
+    def cancels_a_loader():
+        """Returns False if `wait_at_most` was over before the loader could begin."""
+        hung = Session()
+        assert asyncio.run(request(load, hung)) == "old"
+        assert hung.events in (["began", "ended", "closed"], ["closed"])
+        return "began" in hung.events
+
+    cache = geolru.Cache(clock=clock, ttl=10, stale_if_error=60)
     load = cache.cached(key="key", wait_at_most=0.2)(Session.query)
     cache["key"] = "old"
     clock.advance(11)
-    assert asyncio.run(request(load, hung)) == "old" and hung.events == ["began", "ended", "closed"]
-    assert cache.cached(key="key", wait_at_most=0.01)(thread_name)([]) == "MainThread"
+    eventually(cancels_a_loader)
+    assert cache.cached(key="key", wait_at_most=0)(thread_name)([]) == "MainThread"
+
+
+@pytest.mark.parametrize("wait_at_most", [0, 0.01])
+@pytest.mark.parametrize("result, expected", [("new", "new"), (None, None), (ConnectionError("down"), "old")])
+def test_a_thread_that_waits_for_its_loader_past_wait_at_most_gets_the_result(clock, wait_at_most, result,
+                                                                              expected):
+    cache, gate = geolru.Cache(clock=clock, ttl=10, stale_if_error=60, empty_ttl=5), Gate(result)
+    cache["key"] = "old"
+    clock.advance(11)
+    caller = in_thread(cache.get_or_load, "key", gate, wait_at_most=wait_at_most, refresh="caller")
+    assert gate.entered.wait(PATIENCE)
+    with pytest.raises(TimeoutError):  # This call's deadline is later than the first caller's.
+        cache.get_or_load("key", never, wait_at_most=0.02, stale_if_error=0)
+    gate.opened.set()
+    assert caller.result(PATIENCE) == expected
 
 
 @pytest.mark.parametrize("is_refresh", [False, True])
@@ -151,13 +173,15 @@ def test_new_callers_stop_joining_a_load_that_has_lost_its_caller(clock, is_refr
         await began.wait()
         caller.cancel()
         await asyncio.wait([caller])
+        # The callback thread starts a refresh's `load_wait`, and has done so before it runs another refresh.
+        await asyncio.to_thread(eventually, lambda: cache.get_or_load("probe", str.upper) == "PROBE")
         clock.advance(20)
         await asyncio.sleep(0.1)
         return await cache.aget_or_load("key", str.upper, wait_at_most=0)
 
     cache, began = geolru.Cache(clock=clock, load_wait=0.05), asyncio.Event()
     if is_refresh:
-        cache.set("key", "old", ttl=10, refresh_after=1)
+        cache.set_many({"key": "old", "probe": "old"}, ttl=10, refresh_after=1)
         clock.advance(2)
     assert asyncio.run(main()) == "KEY"
 

@@ -55,6 +55,7 @@ class Loading(Base):
             refresh_after: A hit on an older value also runs `load` again; see `refresh`.
             stale_if_error: For this long after its TTL, the value is returned if `load` raises or takes
                 longer than `wait_at_most`. With both, `load` runs on a background thread if a refresh would.
+                Otherwise the call waits for its own `load`, and returns that result.
             empty_ttl: A result of None is remembered for this long, and `get` misses it. Without this option,
                 None is a value like any other.
             wait_at_most: Raises TimeoutError after waiting this long for another caller's `load`, here or on

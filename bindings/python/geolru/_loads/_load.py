@@ -32,6 +32,7 @@ class Load:
         self.hit = call.hit()  # The held value, if the call is a refresh or a verification.
         self.has_left = False  # The caller no longer waits, so a failure of its loader is only logged.
         self._has_led = False  # The call's own loader has delivered `_data`.
+        self._has_blocked = False  # The loader ran on the caller's thread, regardless of `wait_at_most`.
         self._data: bytes | None = None
         self._result: Any = None  # What `_data` was encoded from.
         self._has_as_of = False
@@ -48,11 +49,13 @@ class Load:
         """Returns True if the loader must run in its caller, even for a refresh."""
         return self.terms.needs_thread or self.terms.borrows(self.compute)
 
+    def _has_deadline(self) -> bool:
+        return self.options is not None and self.options.wait_at_most is not None
+
     def waiting(self) -> _running.Waiting:
         self.replica.process.handovers.take_from_closed_loops()
-        has_deadline = self.options is not None and self.options.wait_at_most is not None
         self._waiting = _running.Waiting(self.replica, (self.name,))
-        self._waiting.is_limited = has_deadline or self.terms.reloads or self.hit is not None
+        self._waiting.is_limited = self._has_deadline() or self.terms.reloads or self.hit is not None
         return self._waiting
 
     def loading(self, is_awaited: bool) -> _running.Loading:
@@ -129,6 +132,10 @@ class Load:
         if self.hit is not None and (not self._has_led or self._is_still_held()):
             return self.held()
         data = self.call.result() if self.hit is None else self._data
+        if self._has_blocked and self._has_led and self._has_deadline():
+            # The library ends the call with an expired value at the deadline, even if the caller cannot
+            # leave. A caller that has waited for its loader gets the loader's result.
+            data = self._data
         if self._error and data is None:
             logger.warning("The verification of the empty result %r failed: %s", shown(self.key), self._error)
         elif self._error:

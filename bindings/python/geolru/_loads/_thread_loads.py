@@ -101,6 +101,7 @@ class _ThreadLoad(Load):
                 elif self._may_leave_early() and self._run_in_background(promise, True):
                     self.call.detach()
                 else:
+                    self._has_blocked = True
                     self._run(promise, True)
         finally:
             waiting.is_active, self.has_left = False, True
