@@ -11,12 +11,13 @@ from rig import eventually
 
 @pytest.mark.parametrize("closes", [True, False])
 def test_refreshes_happen_if_each_call_has_its_own_event_loop(clock, closes):
-    cache, numbers = geolru.Cache(clock=clock), itertools.count()
+    # The refresh of "first" may or may not finish before its loop ends, so each name has its own numbers.
+    cache, numbers = geolru.Cache(clock=clock), {"first": itertools.count(0), "second": itertools.count(1)}
 
     @cache.cached(ttl=3600, refresh_after=1, key="rate:{name}")
     async def rate(name):
         await asyncio.sleep(0.01)
-        return next(numbers)
+        return next(numbers[name])
 
     def request(name):
         if closes:

@@ -12,6 +12,7 @@ import weakref
 import pytest
 
 import geolru
+from rig import PATIENCE
 
 ROUNDS = 1000
 alive = weakref.WeakSet()
@@ -58,10 +59,11 @@ def cache(clock):
         threads, descriptors = resources()
         yield opened
         logging.disable(logging.NOTSET)
-        for _ in range(40):
+        deadline = time.monotonic() + PATIENCE
+        while True:
             gc.collect()
             left = len(alive), max(resources()[0] - threads, 0), max(resources()[1] - descriptors, 0)
-            if not any(left):
+            if not any(left) or time.monotonic() > deadline:
                 break
             time.sleep(0.05)
         assert left == (0, 0, 0)

@@ -1,6 +1,7 @@
 """What a program does while the member that it embeds copies for longer than connect_timeout."""
 import contextlib
 import time
+from unittest import mock
 
 import pytest
 from django.test import override_settings
@@ -34,10 +35,15 @@ def test_loads_run_and_nobody_is_logged_out(stack, monkeypatch, engine):  # noqa
     assert copying.get_or_load("row", lambda key: "loaded") == "loaded"
     with pytest.raises(geolru.Unreachable):
         copying.fetch("nobody", timeout=0.05)
-    visits = in_thread(lambda: [serve(who, cookie)[0] for cookie in cookies])
+    seen, replica = set(), copying._own()
+    monkeypatch.setattr(replica, "_begin_fetch", begin_fetch := mock.Mock(wraps=replica._begin_fetch))
+    visits = in_thread(lambda: [seen.add(serve(who, cookie)[0]) for cookie in cookies])
     time.sleep(1.5)
+    eventually(lambda: engine == DJANGOS or "error" in seen or visits.done(), "a visit that fails")
     relay.bytes_per_s = None
-    seen = set(visits.result(PATIENCE))
+    visits.result(PATIENCE)
+    timeouts_ms = [call.args[2] or 0 for call in begin_fetch.call_args_list]
+    assert engine == DJANGOS or max(timeouts_ms) <= 200
     assert seen == {"Ada"} if engine == DJANGOS else "error" in seen and seen <= {"Ada", "error"}
     eventually(lambda: copying.health().ready, "the copy")
     assert {serve(who, cookie)[0] for cookie in cookies} == {"Ada"}

@@ -119,7 +119,8 @@ def test_misses_expiry_and_other_databases_invalidate(pair):
     us.pipeline([["CLIENT", "TRACKING", "ON"], ["SELECT", 2], ["MGET", "a"]])
     eu.pipeline([["SELECT", 2], ["SET", "a", 1]])
     assert us.invalidated() == [b"a"]
-    us.pipeline([["SET", "brief", 1, "PX", 200], ["GET", "brief"]])
+    # In a transaction, GET finds the key however long the server pauses after SET.
+    assert us.pipeline([["MULTI"], ["SET", "brief", 1, "PX", 200], ["GET", "brief"], ["EXEC"]])[-1][1] == b"1"
     assert us.invalidated() == [b"brief"]
 
 
