@@ -4,10 +4,12 @@
 #include <cstdio>
 #include <cstdlib>
 
-#define CHECK(claim)                                       \
-  do {                                                     \
-    if (!(claim)) {                                        \
-      std::fprintf(stderr, "does not hold: %s\n", #claim); \
-      std::abort();                                        \
-    }                                                      \
+[[noreturn]] inline void fail_claim(const char* claim) {
+  std::fprintf(stderr, "does not hold: %s\n", claim);
+  std::abort();
+}
+
+#define CHECK(claim)                  \
+  do {                                \
+    if (!(claim)) fail_claim(#claim); \
   } while (false)
