@@ -1,6 +1,7 @@
 // fuzz/attributes_fuzz.cpp – entries with arbitrary attribute bytes and tag erases arrive at a small store,
 // beside a map that forgets nothing. Bytes that pass validation are safe to read and are kept unchanged. The
 // store never serves an entry that is erased by tag, stale or absent, however full its table of tags is.
+// An unexpired entry that is later than all tag erases is held.
 #include <algorithm>
 #include <cstdint>
 #include <map>
@@ -71,6 +72,7 @@ class TaggedStore {
     deliver(
         {.meta = {tag_hash(tag), {stamp, peer}, stamp, static_cast<std::uint32_t>(entry_ttl.count()), true}});
     erased_[tag] = std::max(erased_[tag], stamp);
+    last_erase_ = std::max(last_erase_, stamp);
   }
 
   void erase_held_tag(const std::string& key) {
@@ -90,11 +92,12 @@ class TaggedStore {
     const bool is_hit = static_cast<bool>(store_.get(key, wall_));
     CHECK(store_.ttl(key, wall_).has_value() == (is_hit && !Attributes{newest.attributes}.is_hash()));
     CHECK(held || !is_hit);
+    const Ms age = wall_ - newest.as_of.ms();
+    CHECK(held || age >= entry_ttl || newest.as_of <= last_erase_);
     if (!held) return;
     const Attributes attributes{newest.attributes};
     CHECK(held->as_of() == newest.as_of && held->attributes().bytes() == attributes.bytes());
     for (const Tag tag : attributes.tags()) CHECK(erased_[tag] < newest.as_of);
-    const Ms age = wall_ - newest.as_of.ms();
     CHECK(age < entry_ttl);
     CHECK(is_hit == (!attributes.is_absent() && age < attributes.fresh_for().value_or(entry_ttl)));
   }
@@ -104,6 +107,7 @@ class TaggedStore {
   WallMs wall_{Ms{1'700'000'000'000}};
   std::map<std::string, Newest> newest_;
   std::map<Tag, Hlc> erased_;
+  Hlc last_erase_;
   std::uint16_t counter_ = 0;
   unsigned flooded_ = 0;
 };

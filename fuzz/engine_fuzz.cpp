@@ -1,6 +1,7 @@
 // fuzz/engine_fuzz.cpp – two to four engines under any interleaving of writes, loads, evictions, deliveries,
 // cuts and clock moves: none serves an older version than it has served, and once all is healed each serves
-// the newest write of a key or nothing. With hostile frames among them: none crashes or spins.
+// the newest write of a key or nothing. A served value has the bytes of its write. With hostile frames among
+// them: none crashes or spins.
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
@@ -110,8 +111,9 @@ class World {
     Wires::Node& at = node();
     const std::string name = key();
     const Ms incarnation = ttl();
-    const auto stamp = wires_.set(at, name, std::string(1 + input_.next(), 'v'), incarnation);
-    note(at.store->hash(name), {stamp.hlc, stamp.origin});
+    const std::string value(1 + input_.next(), 'v');
+    const auto stamp = wires_.set(at, name, value, incarnation);
+    note(at.store->hash(name), {stamp.hlc, stamp.origin}, value);
   }
   void erase() {
     Wires::Node& at = node();
@@ -138,7 +140,7 @@ class World {
     const auto written =
         at.store->finish_load(std::move(ended.load), ended.key, "loaded", incarnation, wires_.wall(at));
     if (!written) return;
-    note(at.store->hash(ended.key), {as_of, written->stamp.origin});
+    note(at.store->hash(ended.key), {as_of, written->stamp.origin}, "loaded");
     wires_.act(at, [](Engine& engine, Now now) { engine.wake(now); });
   }
   void cut() {
@@ -162,7 +164,7 @@ class World {
     for (unsigned i = 0; i < 150; ++i) {
       const std::string name = "k" + std::to_string(i % keys);
       const auto written = at.store->set(name, "poured", Ms{120'000}, wires_.wall(at));
-      note(at.store->hash(name), {written.stamp.hlc, written.stamp.origin});
+      note(at.store->hash(name), {written.stamp.hlc, written.stamp.origin}, "poured");
     }
     wires_.act(at, [](Engine& engine, Now now) { engine.wake(now); });
   }
@@ -200,7 +202,8 @@ class World {
     wires_.say_bytes(*stranger_, payload);
   }
 
-  void note(KeyHash hash, Version version) {
+  void note(KeyHash hash, Version version, std::string_view value = "") {
+    values_[{hash, version}] = value;
     Version& newest = newest_[hash];
     newest = std::max(newest, version);
   }
@@ -225,6 +228,8 @@ class World {
       note_held(*at);
       for (const auto& slot : held_) {
         if (hostile_ || !at->store->serves(slot, wires_.wall(*at))) continue;
+        insist(slot.block->value() == values_[{slot.meta.hash, slot.meta.version()}],
+               "a value is served that its version never had");
         Version& last = served_[at->index][slot.meta.hash];
         insist(slot.meta.version() >= last, "an older version is served than was before");
         last = slot.meta.version();
@@ -307,6 +312,7 @@ class World {
   bool forgotten_ = false;
   std::vector<std::string> region_;  // by node
   std::map<KeyHash, Version> newest_;
+  std::map<std::pair<KeyHash, Version>, std::string> values_;
   Version cleared_;
   std::vector<UnderWay> loads_;
   std::vector<geolru::crdt::Outgoing> held_;

@@ -1,3 +1,8 @@
+# The whole library would take minutes to compile for this one fuzzer.
+url_parser_dep = declare_dependency(include_directories : lib_inc, sources : files(
+  '../crdt/text.cpp', '../crdt/units.cpp', '../gossip/core/address.cpp', '../lib/config/misspelt_variables.cpp',
+  '../lib/config/option_table.cpp', '../lib/config/url.cpp'))
+
 # Name (of NAME_fuzz.cpp and of the folder corpus/NAME) and what is fuzzed.
 harnesses = [
   ['attributes', crdt_dep],
@@ -9,7 +14,7 @@ harnesses = [
   ['resp', declare_dependency(sources : files('../server/resp/parser.cpp', '../server/resp/words.cpp'))],
   ['snapshot', engine_dep],
   ['store', crdt_dep],
-  ['url', lib_dep],
+  ['url', url_parser_dep],
 ]
 if is_variable('server_scripts_dep')
   harnesses += [['script', server_scripts_dep]]

@@ -369,6 +369,9 @@ class Siege {
     if (liar_ != nullptr) liar_->reads = true;
     wires_.run(Ms{5'000});
     CHECK(wires_.run_until([&] { return link_between(victim_, honest_).has_value(); }, Ms{60'000}));
+    CHECK(victim_.store->check().empty());
+    wires_.set(victim_, "own", "value");
+    CHECK(wires_.get(victim_, "own") == "value");
   }
 
   Input& input_;

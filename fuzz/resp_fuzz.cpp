@@ -76,6 +76,8 @@ void check_words(const std::string& pattern, const std::string& text) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace geolru::server;
   const std::string_view input{reinterpret_cast<const char*>(data), size};
+  // A parser that refused everything would pass the checks below.
+  check_round_trip({std::string{input.substr(0, size / 2)}, std::string{input.substr(size / 2)}});
   for (const RequestLimits limits : {RequestLimits{40, 3}, RequestLimits{1 << 20, 1 << 20}}) {
     const Outcome whole = parse_in_reads(input, size, limits);
     CHECK(parse_in_reads(input, 1, limits) == whole);

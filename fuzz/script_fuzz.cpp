@@ -47,7 +47,7 @@ void answer(ScriptRun::Words words, Buffer& out) {
   }
 }
 
-/// Returns the reply, or an empty string after a syntax error or an exceeded limit.
+/// Returns the reply, or the text of the error after a syntax error or an exceeded limit.
 std::string evaluate(Interpreter& interpreter, std::string_view source, std::string_view argument) {
   const std::array<std::string_view, 1> keys{"key"};
   Buffer out;
@@ -56,7 +56,7 @@ std::string evaluate(Interpreter& interpreter, std::string_view source, std::str
                     out);
   } catch (const CommandError& problem) {
     CHECK(std::string_view{problem.what()}.starts_with("ERR "));
-    return "";
+    return problem.what();
   }
   std::string_view rest = out.view();
   skip_reply(rest);
@@ -74,8 +74,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   Interpreter interpreter{
       {.memory_bytes = 1 << 20, .time = std::chrono::milliseconds{500}, .reply_bytes = 1 << 16}};
   evaluate(interpreter, input.substr(0, zero), input.substr(zero + 1));
-  const std::string next =
-      evaluate(interpreter, "return redis.call('get', ('n'):upper() .. math.max(4 / 2))", "");
-  CHECK(next == "$2\r\nN2\r\n" || next.empty());  // A busy machine may stall even this script.
+  const std::string argument{input.substr(0, 100)};
+  const std::string next = evaluate(
+      interpreter, "return redis.call('get', ('n'):upper() .. math.max(4 / 2) .. ARGV[1])", argument);
+  // A busy machine may stall even this script.
+  CHECK(next == "$" + std::to_string(2 + argument.size()) + "\r\nN2" + argument + "\r\n" ||
+        next.starts_with("ERR the script needs more time"));
   return 0;
 }

@@ -1,6 +1,6 @@
 // fuzz/snapshot_fuzz.cpp – alters a snapshot that has every kind of record, and repairs its checksums, so that
 // the changes reach the parser. The file is either refused and leaves the store empty, or it gives a sound
-// store on which an engine runs, and whose next snapshot loads.
+// store on which an engine runs, and whose next snapshot loads. An unaltered file gives back what was saved.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -73,6 +73,14 @@ std::vector<std::string> sound_blocks(bool is_replicated) {
   return blocks;
 }
 
+void check_sound_entries(crdt::Store& store, WallMs now) {
+  const crdt::BlockRef plain = store.get("a", now), tagged = store.get("b", now),
+                       absent = store.get_held("d", now);
+  CHECK(plain && plain->value() == "plain" && plain->expires() == saved_at - 10s + 1h);
+  CHECK(tagged && tagged->value() == "tagged" && tagged->attributes().tag_count() == 1);
+  CHECK(absent && absent->is_absent() && !store.get("c", now));
+}
+
 /// Changes, inserts, removes or repeats a few bytes.
 void alter(std::string& block, Input& input) {
   const std::size_t high = input.next();
@@ -139,6 +147,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     return 0;
   }
   CHECK(store.check().empty());
+  if (is_sound && store.options().capacity_entries == 0) check_sound_entries(store, now.wall);
   restart(store, std::move(state), now);
   return 0;
 }

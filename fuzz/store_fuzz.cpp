@@ -1,5 +1,6 @@
 // fuzz/store_fuzz.cpp – any operations on a small store, beside a map that forgets nothing: the store serves the
-// newest write of a key or nothing, never past its time, within its bounds. Four bytes make an operation.
+// newest write of a key or nothing, never past its time, within its bounds. A small value can be read right
+// after its set. Four bytes make an operation.
 #include <algorithm>
 #include <cstdint>
 #include <map>
@@ -18,6 +19,8 @@ using namespace geolru::crdt;
 constexpr std::size_t operation_bytes = 4;
 constexpr std::size_t operations_max = 2'000;
 constexpr std::size_t slot_cost = 92;
+/// A value of this size fits into every store, whatever its stubs take.
+constexpr std::size_t fitting_bytes = 1'024;
 constexpr Origin self{9};
 
 /// The newest write of a key.
@@ -84,6 +87,7 @@ class Pair {
     // The value has to tell the version, which is not known before: it names the one before.
     const std::string value = value_for(size, store_.clock().last());
     note(key, store_.set(key, value, ttl, wall_).stamp.hlc, self, ttl, value);
+    CHECK(value.size() > fitting_bytes || store_.get_unused(key, wall_));
   }
 
   /// A register of another origin, up to half a second ahead or far behind, under the rules an engine would set.
