@@ -166,8 +166,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     # Copies and owned entries.
     ("copies: beyond their budget they go before owned entries", "crdt/shard/shard_upkeep.cpp",
      "(wanted.spared_weight) && wanted.which == MayGo::any)", "(wanted.spared_weight) && false)"),
-    ("copies: a value is kept although its stub came first", "crdt/store/engine_store.cpp",
-     "block && lacks_value(shard, known, now)", "false && lacks_value(shard, known, now)"),
+    ("copies: a value is kept although its stub came first", "crdt/merge.cpp",
+     "has_value && awaits_value(held)", "false && awaits_value(held)"),
     ("copies: the unread ones go first", "crdt/eviction/pool.cpp", "? ticks::mask + 1 : 0;", "? 0 : 0;"),
     ("copies: one that the node has come to own stays", "crdt/shard/evictor.hpp",
      " && copies_.correct(*cell.block())", ""),
