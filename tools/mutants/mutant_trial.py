@@ -109,6 +109,8 @@ class Trial:
             if suite == "e2e":
                 tree.program("demo/geolru-node")
                 return [SOURCE / "tests/e2e/run", tree.folder, name]
+            if suite == "replay":
+                return [tree.program(f"fuzz/replay_{name}"), TOP / "fuzz/corpus" / name]
             return [tree.program(f"tests/test_{suite}"), "--abort", escaped(name) + "*"]
 
         passed = [test for test in tests if not self.failure(functools.partial(command, test), 60)]
