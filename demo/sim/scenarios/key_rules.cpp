@@ -183,17 +183,11 @@ class RulesCheck {
     set(node, "filler" + std::to_string(world_.next_write_id()), "");
   }
 
-  void write(NodeId node, const crdt::Operation& operation, const gossip::Errand& errand) {
-    Process& process = world_.process(node);
-    if (process.role().try_write(operation, errand)) return;
-    process.start<Asking>([](const gossip::Decision&) {}, gossip::CallRequest{process.next_id(), operation},
-                          errand);
-  }
   void set(NodeId node, const std::string& key, const std::string& value) {
-    write(node, {.key = key, .value = value, .ttl = application_ttl}, gossip::errand::Set{});
+    callers_.write(node, {.key = key, .value = value, .ttl = application_ttl}, gossip::errand::Set{});
   }
   void erase(NodeId node, const std::string& key) {
-    write(node, {.key = key}, gossip::errand::Erase{{world_.hash(key)}});
+    callers_.write(node, {.key = key}, gossip::errand::Erase{{world_.hash(key)}});
   }
   void get(NodeId node, const std::string& key, Then then) {
     world_.process(node).read(key, {.reach = Reach::everywhere}, std::move(then));

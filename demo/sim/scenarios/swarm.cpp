@@ -23,6 +23,7 @@
 #include "demo/sim/scenarios/lagging_database.hpp"
 #include "demo/sim/scenarios/late_joiner.hpp"
 #include "demo/sim/scenarios/outages.hpp"
+#include "demo/sim/scenarios/roaming.hpp"
 #include "demo/sim/scenarios/room.hpp"
 #include "demo/sim/scenarios/slow_link.hpp"
 #include "demo/sim/scenarios/unfit.hpp"
@@ -72,6 +73,7 @@ constexpr auto scripts = std::to_array<Script>({
      [](const Faults& f, std::ostream* out) {
        return check_unfit(static_cast<Unfit>(f.seed % unfit_faults), f.seed, out);
      }},
+    {"sessions of roaming users checked", 2, 0, with_seed<check_roaming>},
 });
 
 Tally tally_of(Cluster& cluster) {

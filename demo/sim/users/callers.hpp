@@ -34,6 +34,13 @@ class Callers {
     Process& process = world_.process(node);
     process.start<Asking>(then, gossip::CallRequest{process.next_id(), operation, terms});
   }
+  /// Makes a set or an erase as the library does: on a member at once, and on a follower through its member.
+  void write(NodeId node, const crdt::Operation& operation, const gossip::Errand& errand) {
+    Process& process = world_.process(node);
+    if (process.role().try_write(operation, errand)) return;
+    process.start<Asking>([](const gossip::Decision&) {}, gossip::CallRequest{process.next_id(), operation},
+                          errand);
+  }
   void confirm(NodeId node, const Stamp& write, const std::function<void(bool is_everywhere)>& then) {
     world_.process(node).start<Awaiting>(then, gossip::Wait{write});
   }
