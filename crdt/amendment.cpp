@@ -9,7 +9,7 @@ namespace {
 
 /// A change goes this many ticks further than a touch, so that a concurrent touch loses to it.
 constexpr std::uint64_t change_step = 16;
-/// For the same reason, a change that sets a TTL is renewed this much further than a touch.
+/// A change that sets a TTL is renewed this much further than a touch, so that a concurrent touch loses to it.
 constexpr Ms change_lead{3'000};
 constexpr std::uint64_t ticks_per_ms = 1 << 16;
 
@@ -48,7 +48,7 @@ Hlc renewed_time(Hlc as_of, WallMs needed, const AmendmentWish& wish, const Amen
   const Ms margin = rules.max_ttl / (wish.renewal == Renewal::full ? 16 : 2);
   const Ms lead = wish.changes_value && wish.ttl ? std::min(change_lead, margin / 4) : Ms{0};
   if (needed + lead <= as_of.ms()) return as_of;
-  // A renewal beats concurrent amendments, so one that nobody asked for is made seldom.
+  // A renewal beats concurrent amendments, so an amendment that asks for no TTL renews only a very old version.
   if (!wish.ttl && as_of.ms() >= rules.now - margin * 3 / 2) return as_of;
   return std::max(as_of, Hlc::at(std::min(needed, rules.now - margin) + lead, 1));
 }
@@ -90,7 +90,7 @@ Amendment plan_within(Ms lifetime_max, const Meta& held, const Attributes& attri
     return from + (has_ttl ? max_ttls.limited(lifetime) : lifetime);
   };
 
-  // Such an entry may be a load that hides a later write, which its short TTL bounds.
+  // A short-lived entry may be a load that hides a later write. Its short TTL bounds that harm, and must stay.
   const bool is_short_lived = held.as_of.raw % 2 == 1 && Ms{held.ttl_ms} <= rules.max_drift;
   const bool is_rewritten = is_short_lived && expires > held.expires() && wish.renewal == Renewal::full;
   if (wish.is_ordinary || is_rewritten)

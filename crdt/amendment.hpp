@@ -1,10 +1,12 @@
-// crdt/amendment.hpp – the rules for changing an entry's expiry or value without undoing a concurrent write.
+// crdt/amendment.hpp – the rules for changing an entry's expiry or value without undoing a concurrent erase.
 // Pure functions.
 //
-// An amendment is a record with a new stamp, which competes just after the version that it read. Every set,
-// erase or clear that beats the amended value therefore beats the amendment too, unless it was stamped in the
-// same millisecond as that value. An entry "has no TTL" if it lives for all of either
-// value of `max_ttl`; see max_ttls.hpp.
+// If a touch were an ordinary write, it would beat a logout that is still on its way from another region. So a
+// touch or an atomic change is an *amendment*: a record with a new stamp, whose version lies only a few ticks
+// after the version that it read. A set, erase or clear of a later millisecond beats the amended value, and
+// therefore beats the amendment too. Only writers apply these rules, and the merge knows nothing of them.
+//
+// An entry "has no TTL" if it lives for all of either value of `max_ttl`; see max_ttls.hpp.
 #pragma once
 
 #include <cstdint>
@@ -15,21 +17,24 @@
 
 namespace geolru::crdt {
 
-/// How far an amendment may raise its version, in order to outlive `max_ttl` after the value's write.
+/// An entry expires within `max_ttl` of its version, so an amendment can prolong it further only by raising the
+/// version. This says how far the version may rise. A renewed entry beats the erases below its new version.
 enum class Renewal : std::uint8_t {
   none,
   half,  ///< Up to `max_ttl` / 2 before now.
   full,  ///< Up to `max_ttl` / 16 before now. A short-lived entry is lengthened by an ordinary write.
 };
 
+/// What the caller asks of an amendment.
 struct AmendmentWish {
-  bool changes_value = false;
+  bool changes_value = false;            ///< False for a touch, which changes only the expiry.
   std::optional<Ms> ttl = std::nullopt;  ///< Counts from now. Nullopt keeps the expiry.
   Renewal renewal = Renewal::none;
-  bool is_ordinary = false;  ///< The write competes as of its own stamp.
-  bool is_hash = false;      ///< Of the new value, if it changes.
+  bool is_ordinary = false;  ///< The record is not backdated, and competes like a set.
+  bool is_hash = false;      ///< The new value is one of the server's hashes.
   Tags added_tags = {};
-  /// A counter's first TTL must beat concurrent increments. That of a session or row must not compete with a set.
+  /// The entry is a session or a row, so its first TTL takes only the step of a touch. A counter's first TTL
+  /// takes a larger step, in order to beat concurrent increments.
   bool is_no_counter = false;
 };
 
@@ -43,9 +48,10 @@ struct AmendmentRules {
   Ms other_max_ttl{};
 };
 
+/// The plan for the record that an amendment writes.
 struct Amendment {
-  std::optional<Hlc> as_of;  ///< Nullopt for an ordinary write.
-  EntryPlan plan;            ///< Its times count from `as_of`, or else from now.
+  std::optional<Hlc> as_of;  ///< The time of the version, or nullopt for an ordinary write.
+  EntryPlan plan;            ///< The TTL and attributes, counted from `as_of`, or else from now.
   WallMs expires{};          ///< Includes the stale period.
   bool gets_first_ttl = false;
   bool is_dropped = false;  ///< The record is a tombstone instead of the value. See key_rules.hpp.

@@ -2,6 +2,7 @@
 
 namespace geolru::crdt {
 
+/// Raises `time` to at least `to`.
 template <typename Time>
 static void lift_atomic(std::atomic<Time>& time, Time to) {
   Time last = time.load(std::memory_order_relaxed);

@@ -1,6 +1,9 @@
-// crdt/clock.hpp – orders writes across nodes without coordination: a hybrid logical clock
-// (Kulkarni et al., "Logical Physical Clocks", OPODIS 2014). Thread-safe, lock-free.
-// Reads no OS clock: the caller passes the wall time, so a simulated node can lie about it.
+// crdt/clock.hpp – a hybrid logical clock (Kulkarni et al., "Logical Physical Clocks", OPODIS 2014), which
+// orders the writes of all nodes without coordination. Thread-safe and lock-free.
+//
+// The clock follows the wall time, but never falls behind a time that it has issued or received. A write is
+// therefore stamped above every write that its node has seen, and concurrent writes are ordered by wall time.
+// Callers pass the wall time in, so that the simulator can give each node a wrong one.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +14,8 @@
 
 namespace geolru::crdt {
 
-/// Evidence that a remote hybrid time was checked against this node's wall clock.
+/// A peer's hybrid time that `HybridClock::admit` has accepted. A function that takes this type cannot be
+/// called with an unchecked time.
 class AdmittedHlc {
  public:
   [[nodiscard]] Hlc get() const { return hlc_; }
@@ -26,18 +30,19 @@ class HybridClock {
  public:
   explicit HybridClock(Ms drift_max) : drift_max_{drift_max} {}
 
-  /// A new time, greater than every one ticked, admitted, lifted to or read before. Even: the odd ones are
-  /// for loads (`load_time_after`).
+  /// Returns the time for a new write, which is greater than every time that the clock has issued or seen.
+  /// The result is even, because odd times are reserved for backdated records; see `load_time_after`.
   [[nodiscard]] Hlc tick(WallMs wall);
 
-  /// Notes a remote time. Refuses, changing nothing, one more than `drift_max` ahead of `wall`: one
-  /// broken clock must not win every conflict.
+  /// Advances the clock to a peer's time. Returns nullopt, and changes nothing, if that time is more than
+  /// `drift_max` ahead of `wall`. Otherwise a node with a fast clock would win every conflict.
   [[nodiscard]] std::optional<AdmittedHlc> admit(Hlc remote, WallMs wall);
 
   /// Makes every later tick greater than `to`.
   void lift(Hlc to);
 
-  /// The hybrid clock's present, for expiry: the later of `wall` and everything seen. Never goes back.
+  /// Returns the time by which entries expire: the later of `wall` and the clock's own time. The result never
+  /// decreases, so an expired entry stays expired if the wall time steps back.
   [[nodiscard]] WallMs now(WallMs wall) {
     const WallMs last_ms = last_ms_.load(std::memory_order_acquire);
     if (wall <= last_ms) return last_ms;
@@ -45,28 +50,29 @@ class HybridClock {
     return wall;
   }
 
-  /// Forgets every time seen, as a new process would. For a node that begins anew with an empty store.
+  /// Sets the clock back to `wall`. Only a node that also empties its store may call this, because its new
+  /// writes could otherwise lose to its old ones.
   void restart(WallMs wall) {
     last_.store(Hlc::at(wall).raw, std::memory_order_release);
     last_ms_.store(Hlc::at(wall).ms(), std::memory_order_release);
   }
 
-  /// How far this clock runs ahead of `wall`. A tick that is under way during `restart` may leave `now` alone
-  /// ahead.
+  /// Returns how far the clock is ahead of `wall`. It looks at both members, because a tick that races with
+  /// `restart` can leave only `last_ms_` ahead.
   [[nodiscard]] Ms ahead_of(WallMs wall) const {
     return std::max(last().ms(), last_ms_.load(std::memory_order_acquire)) - wall;
   }
 
-  /// The greatest time ticked, admitted or read so far.
+  /// Returns the greatest time that the clock has issued or seen.
   [[nodiscard]] Hlc last() const { return Hlc{last_.load(std::memory_order_acquire)}; }
 
   [[nodiscard]] Ms drift_max() const { return drift_max_; }
 
  private:
-  // Invariant: neither ever decreases, but by restart(). Apart, since every write changes the one and every
-  // read looks at the other.
+  // Only `restart` decreases these members. Each has its own cache line, because every write changes `last_`,
+  // while every read loads `last_ms_`, which changes only once a millisecond.
   alignas(64) std::atomic<std::uint64_t> last_{0};
-  alignas(64) std::atomic<WallMs> last_ms_{WallMs{}};  // of `last_`, or later
+  alignas(64) std::atomic<WallMs> last_ms_{WallMs{}};  // At least the milliseconds of `last_`.
   Ms drift_max_;
 };
 

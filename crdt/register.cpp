@@ -7,7 +7,7 @@ namespace geolru::crdt {
 
 namespace {
 
-/// Apart, since it needs registers that a short key spares saving.
+/// Not inlined, because its large stack frame would also slow down the hashing of short keys.
 [[gnu::noinline]] std::uint64_t hash_long_key(std::string_view key, std::uint64_t seed) {
   return XXH3_64bits_withSeed(key.data(), key.size(), seed);
 }

@@ -1,5 +1,9 @@
-// crdt/register.hpp – a last-writer-wins register (Shapiro et al., "A comprehensive study of convergent
-// and commutative replicated data types", 2011) and the one order that merges decide by. Pure values.
+// crdt/register.hpp – the last-writer-wins register that each key is (Shapiro et al., "A comprehensive study of
+// convergent and commutative replicated data types", 2011). Plain values and pure functions.
+//
+// The state of a register is one *record*: a value with its metadata, a tombstone for an erase, or a *stub*,
+// which is the metadata of a value that this node lacks. `compare` orders the records of a key, and `merge`
+// (merge.hpp) keeps the greater one.
 #pragma once
 
 #include <compare>
@@ -11,27 +15,28 @@
 
 namespace geolru::crdt {
 
-/// The reserved key hash under which `clear()` is a register like any other. No key hashes to it.
+/// A clear is replicated as an erase of this reserved hash, which no key has.
 inline constexpr KeyHash clear_hash{0};
 
-/// The hash by which a cluster knows a key: XXH3 under the cluster's seed, never `clear_hash`.
+/// Returns the XXH3 hash of a key under the cluster's seed. The result is never `clear_hash`.
 [[nodiscard]] KeyHash hash_key(std::string_view key, std::uint64_t seed);
 
-/// The seed a cluster of this name hashes its keys under.
+/// Returns the seed for `hash_key` in the cluster of this name.
 [[nodiscard]] std::uint64_t cluster_seed(std::string_view cluster);
 
-/// The fields of a write besides its bytes.
+/// The metadata of a record: everything except its key, value and attributes.
 struct Meta {
   KeyHash hash{};
-  Stamp stamp;               ///< Its place in its origin's log.
-  Hlc as_of;                 ///< The time it competes with. Invariant: as_of <= stamp.hlc; a load's is below.
-  std::uint32_t ttl_ms = 0;  ///< The entry expires at as_of + ttl.
-  bool deleted = false;
+  Stamp stamp;               ///< When and where the record was made.
+  Hlc as_of;                 ///< The time of the record's version. It is at most `stamp.hlc`.
+  std::uint32_t ttl_ms = 0;  ///< The record expires this long after `as_of`.
+  bool deleted = false;      ///< The record is a tombstone.
 
   [[nodiscard]] Version version() const { return {as_of, stamp.origin}; }
   [[nodiscard]] WallMs expires() const { return as_of.ms() + Ms{ttl_ms}; }
 };
 
+/// A tag erase is replicated as an erase of a hash that is reserved for the tag.
 [[nodiscard]] inline bool is_tag_erase(const Meta& meta) { return meta.deleted && is_tag_hash(meta.hash); }
 
 /// Identifies one part of a resync. Numbers are never reused within a store, because a later resync may have
@@ -39,7 +44,7 @@ struct Meta {
 enum class Confirming : std::uint32_t {};
 
 /// A record that arrives from a peer. The caller keeps the viewed bytes alive. A record without a value is a
-/// stub or a deletion.
+/// stub or a tombstone.
 struct Incoming {
   Meta meta;
   bool has_value = false;
@@ -53,10 +58,13 @@ struct Incoming {
 /// Returns a hash that identifies a value, so that its chunks may come from several senders. Never 0.
 [[nodiscard]] std::uint64_t hash_content(std::string_view content);
 
-/// The order merges decide by: version, place in the log, deletion, expiry, then, where both have a value,
-/// its hash, the key, the value and its attributes. The greater register wins, so merging is commutative,
-/// associative and idempotent, also for equal versions with different content, which a cloned node can make.
-/// A register without a value is equal to the same with a value: a stub confirms nothing and denies nothing.
+/// Orders two records of one key. The greater record wins, which makes the merge commutative, associative and
+/// idempotent.
+///
+/// The version almost always decides. The stamp comes next, so that a node's later touch replaces its earlier
+/// one of the same version. Only a cloned node makes different records with equal stamps. Among those, a
+/// tombstone wins, then the longer TTL, and then the greater hash of the value, key, value and attributes.
+/// A stub is equivalent to the same record with its value, so a stub never displaces that value.
 [[nodiscard]] std::weak_ordering compare(const Incoming& a, const Incoming& b);
 
 }  // namespace geolru::crdt

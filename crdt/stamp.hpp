@@ -1,5 +1,9 @@
-// crdt/stamp.hpp – the words of time and order that every layer shares. Values: copy them freely.
-// Wall time may jump and steady time never goes back; the two types cannot be mixed by accident.
+// crdt/stamp.hpp – the types of time that order writes. Plain values.
+//
+// Every record has two times. Its `Stamp` says when and where the record was made, and replication uses it to
+// track which writes a node has. Its `Version` decides which record of a key wins. The two are equal for a set
+// or an erase. A load or an amendment is *backdated*: its version is earlier than its stamp, so that it loses
+// to the writes that its node had not seen.
 #pragma once
 
 #include <chrono>
@@ -13,28 +17,29 @@ using Ms = std::chrono::milliseconds;
 struct WallClockTag {};
 struct SteadyClockTag {};
 
-/// Milliseconds since 1970 by some node's wall clock, which may be wrong.
+/// Milliseconds since 1970 by some node's wall clock, which may be wrong and may jump.
 using WallMs = std::chrono::time_point<WallClockTag, Ms>;
 
-/// Milliseconds since an arbitrary moment; never goes back. Timers read this one.
+/// Milliseconds of a monotonic clock, for timers. The type differs from WallMs so that the two cannot be mixed.
 using SteadyMs = std::chrono::time_point<SteadyClockTag, Ms>;
 
 /// Identifies one incarnation of a node by a random 64-bit number. `none` and `others` are not nodes. If an
 /// origin is dropped early from a full table, its GC horizon is merged into the horizon of `others`.
 enum class Origin : std::uint64_t { none = 0, others = ~std::uint64_t{0} };
 
-/// Keyed xxHash of a key.
+/// The 64-bit hash by which all nodes identify a key. See `hash_key`.
 enum class KeyHash : std::uint64_t {};
 
-/// A hybrid logical time: 48 bits of milliseconds since 1970 above a 16-bit counter.
+/// A time of the hybrid logical clock. The upper 48 bits are milliseconds since 1970, and the lower 16 bits are
+/// a counter that orders the events within one millisecond. One step of that counter is a *tick*.
 struct Hlc {
   std::uint64_t raw = 0;
 
   static constexpr Hlc at(WallMs wall, std::uint16_t counter = 0) {
-    const auto ms = wall.time_since_epoch().count();  // before 1970 counts as 1970
+    const auto ms = wall.time_since_epoch().count();  // A time before 1970 counts as 1970.
     return {(ms < 0 ? 0 : static_cast<std::uint64_t>(ms) << 16) | counter};
   }
-  /// The last hybrid time whose milliseconds are those of `wall`.
+  /// Returns the last hybrid time within the millisecond `wall`.
   static constexpr Hlc end_of(WallMs wall) { return at(wall, 0xffff); }
 
   [[nodiscard]] constexpr std::uint16_t counter() const { return static_cast<std::uint16_t>(raw); }
@@ -44,7 +49,7 @@ struct Hlc {
   friend constexpr auto operator<=>(const Hlc&, const Hlc&) = default;
 };
 
-/// When and where a write was made. Total order: hybrid time first, then origin.
+/// Says when and on which node a record was made. Stamps are ordered by time, and then by origin.
 struct Stamp {
   Hlc hlc;
   Origin origin = Origin::none;
@@ -52,13 +57,12 @@ struct Stamp {
   friend constexpr auto operator<=>(const Stamp&, const Stamp&) = default;
 };
 
-/// The least hybrid time after `hlc` that a load may compete as of. Loads compete as of odd times and writes
-/// are stamped with even ones (`HybridClock::tick`), so the two are never equal: between a load and a write,
-/// one came first.
+/// Returns the first odd time after `hlc`. Loads and amendments move to odd times, whereas the clock issues only
+/// even ones. Such a record therefore never ties with a set or an erase that it has not seen.
 [[nodiscard]] constexpr Hlc load_time_after(Hlc hlc) { return {(hlc.raw + 1) | 1}; }
 
-/// The order in which writes of a key win: by their stamp, or the `as_of` of a load (load.hpp), and then by
-/// origin.
+/// The rank of a record among the records of its key. The later `as_of` wins, and the origin breaks a tie.
+/// store/load.hpp and amendment.hpp explain how backdated records choose their `as_of`.
 struct Version {
   Hlc as_of;
   Origin origin = Origin::none;
