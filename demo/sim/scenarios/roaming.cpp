@@ -68,7 +68,8 @@ class RoamingCheck {
     pass_until(partition_ends);
     world_.happened("heal r0");
     world_.reconnect(0);
-    world_.pass(15s);
+    watch_heal();
+    world_.pass(12s);
     flood_.cancel();
     await_whole_regions(world_);
     check_sessions();
@@ -82,6 +83,7 @@ class RoamingCheck {
     bool has_ended = false;
     bool was_changed = false;  // During the partition.
     unsigned early_touches = 0;
+    std::size_t last_region = 0;
     Us lives_until{};
   };
   /// A user's time in one region.
@@ -128,6 +130,7 @@ class RoamingCheck {
                      random_.pick({Ms{12'000}, Ms{12'000}, login_ttl})};
     const Stay second{begins_cut_off ? abroad : 0, second_stay_begins, long_session_ttl};
 
+    session.last_region = second.region;
     write(any_node(home.region), session, home);
     if (random_.chance(300)) plan(session, home, 500ms, &RoamingCheck::save);
     if (random_.chance(500)) plan(session, home, 2s, &RoamingCheck::touch);
@@ -250,6 +253,24 @@ class RoamingCheck {
     if (stay.begins == first_stay_begins) ++session.early_touches;
     if (stay.begins != second_stay_begins || session.early_touches <= 3)
       session.lives_until = world_.now() + stay.ttl;
+  }
+
+  /// Looks at the members after every 200 us, which is shorter than a message takes within a region.
+  void watch_heal() {
+    std::vector<std::pair<NodeId, const Session*>> held;
+    for (const Session& session : sessions_) {
+      if (session.has_ended || session.was_changed || session.early_touches > 3) continue;
+      for (const NodeId node : world_.members_up()) {
+        if (trouble_ < Trouble::eviction && world_.region(node) == session.last_region)
+          held.emplace_back(node, &session);
+      }
+    }
+    for (const Us end = world_.now() + 3s; world_.now() < end; world_.pass(200us)) {
+      for (const auto& [node, session] : held) {
+        if (!world_.store(node).ttl(session->key, world_.wall(node)))
+          callers_.fail("Expiry", node, session->key + " is missing while the partition heals");
+      }
+    }
   }
 
   void check_sessions() {

@@ -6,7 +6,8 @@
 //   Logout   No node serves a session that was erased by its key or its tag, even if a load followed the erase.
 //   Change   Every node serves the last change, in spite of older changes and of up to 60 concurrent touches.
 //   Expiry   The session lasts as long as its last change asked for. If neither side has changed the session, it
-//            lasts as long as the later side's touches asked for, against up to three earlier touches.
+//            lasts as long as the later side's touches asked for, against up to three earlier touches. No member
+//            of the later side misses such a session while the partition heals.
 //
 // In a seed whose members evict sessions, overflow their reserve or restart, a session may be lost or expire
 // early. It must still never show an older value or outlive its logout.
