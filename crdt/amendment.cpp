@@ -1,17 +1,35 @@
 #include "crdt/amendment.hpp"
 
 #include <algorithm>
+#include <cmath>
 
 #include "crdt/max_ttls.hpp"
 
 namespace geolru::crdt {
 namespace {
 
-/// A change goes this many ticks further than a touch, so that a concurrent touch loses to it.
+/// A change moves at least this many ticks, so that a concurrent touch loses to it.
 constexpr std::uint64_t change_step = 16;
 /// A change that sets a TTL is renewed this much further than a touch, so that a concurrent touch loses to it.
 constexpr Ms change_lead{3'000};
 constexpr std::uint64_t ticks_per_ms = 1 << 16;
+/// A member repeats an amendment only against a record that is at most this many ticks higher. That covers three
+/// touches, and stays well below `change_step`.
+constexpr std::uint64_t repeat_reach = 6;
+
+/// Returns the tick that a change reaches when the millisecond `written` has this age. The square root tells
+/// apart changes that are seconds apart in a young entry, and fills half of the millisecond only after 18
+/// hours. The other half is left for further steps.
+Hlc place_by_age(WallMs written, WallMs now) {
+  const auto root = static_cast<std::uint64_t>(std::sqrt(std::max(now - written, Ms{0}).count()));
+  return Hlc::at(written, static_cast<std::uint16_t>(std::min(4 * root, ticks_per_ms / 2)));
+}
+
+/// Returns whether the record may be a load that hides a later write. Its short TTL bounds that harm, so no
+/// amendment may lengthen it.
+bool is_short_lived(const Meta& record, Ms max_drift) {
+  return record.as_of.raw % 2 == 1 && Ms{record.ttl_ms} <= max_drift;
+}
 
 /// Returns the step, in hybrid clock ticks, by which an entry's version `held` rises when the entry first
 /// gets a TTL. The step must exceed that of concurrent value changes, or a counter would never expire.
@@ -32,14 +50,19 @@ std::uint64_t first_ttl_step(Hlc held, const AmendmentRules& rules) {
 }
 
 /// Returns the lowest version time of the amendment. It is odd, unless it is that of the held record.
-Hlc time_after(const Meta& held, const Attributes& attributes, bool changes_value, bool gets_first_ttl,
+Hlc time_after(const Meta& held, const Attributes& attributes, const AmendmentWish& wish, bool gets_first_ttl,
                const AmendmentRules& rules) {
   if (gets_first_ttl) return {(held.as_of.raw + first_ttl_step(held.as_of, rules)) | 1};
-  if (changes_value) return {(held.as_of.raw + change_step) | 1};
-  // A node's own record is replaced by the stamp alone, so that repeated touches never overtake a change. But
-  // records of one version must have equal attributes, and a logical expiry would differ.
-  const bool keeps_version = held.stamp.origin == rules.self && !attributes.fresh_for();
-  return keeps_version ? held.as_of : load_time_after(held.as_of);
+  if (wish.changes_value) {
+    const Hlc place = wish.is_increment ? Hlc{} : place_by_age(held.as_of.ms(), rules.now);
+    return {std::max(held.as_of.raw + change_step, place.raw) | 1};
+  }
+  // A touch steps only if it would not win the tie, so that touches seldom add up to overtake a change. It wins
+  // against this node's own record by the stamp, and against a lower origin. An even time is left to its writer.
+  const Origin origin = held.stamp.origin;
+  const bool wins_tie = origin == rules.self || (origin < rules.self && held.as_of.raw % 2 == 1);
+  // Records of one version must have equal attributes, and the end of a fresh period would differ.
+  return wins_tie && !attributes.fresh_for() ? held.as_of : load_time_after(held.as_of);
 }
 
 /// Returns the version time up to which the amendment is renewed, so that it reaches `needed` if possible.
@@ -90,15 +113,14 @@ Amendment plan_within(Ms lifetime_max, const Meta& held, const Attributes& attri
     return from + (has_ttl ? max_ttls.limited(lifetime) : lifetime);
   };
 
-  // A short-lived entry may be a load that hides a later write. Its short TTL bounds that harm, and must stay.
-  const bool is_short_lived = held.as_of.raw % 2 == 1 && Ms{held.ttl_ms} <= rules.max_drift;
-  const bool is_rewritten = is_short_lived && expires > held.expires() && wish.renewal == Renewal::full;
+  const bool is_short = is_short_lived(held, rules.max_drift);
+  const bool is_rewritten = is_short && expires > held.expires() && wish.renewal == Renewal::full;
   if (wish.is_ordinary || is_rewritten)
     return ending_at(end_from(rules.now), std::nullopt, held, kept, rules.now);
 
   const bool gets_first_ttl = has_ttl && !had_ttl && !wish.is_no_counter;
-  Hlc as_of = time_after(held, attributes, wish.changes_value, gets_first_ttl, rules);
-  if (is_short_lived) return ending_at(std::min(expires, held.expires()), as_of, held, kept, rules.now);
+  Hlc as_of = time_after(held, attributes, wish, gets_first_ttl, rules);
+  if (is_short) return ending_at(std::min(expires, held.expires()), as_of, held, kept, rules.now);
   as_of = renewed_time(as_of, expires - limit, wish, rules);
   Amendment planned =
       ending_at(has_ttl ? end_from(as_of.ms()) : as_of.ms() + limit, as_of, held, kept, rules.now);
@@ -125,6 +147,27 @@ Amendment plan_amendment(const Meta& held, const Attributes& attributes, const A
       wish.ttl > rules.max_ttl || (Ms{held.ttl_ms} > rules.max_ttl && planned.expires < needed);
   if (!is_cut || rules.other_max_ttl <= rules.max_ttl) return planned;
   return plan_within(rules.other_max_ttl, held, attributes, wish, rules);
+}
+
+std::optional<Hlc> time_to_repeat(const Incoming& held, const Incoming& winner, const RepeatFacts& facts) {
+  const Meta &ours = held.meta, &theirs = winner.meta;
+  const auto is_backdated = [](const Meta& record) { return record.as_of < record.stamp.hlc; };
+  if (!is_backdated(ours) || !is_backdated(theirs) || theirs.deleted) return std::nullopt;
+  if (is_short_lived(theirs, facts.max_drift) || theirs.as_of.raw > ours.as_of.raw + repeat_reach)
+    return std::nullopt;
+  // The later stamp proves that the winner did not know `held`. The later expiry keeps two nodes from repeating
+  // their records in turn.
+  if (ours.stamp.hlc <= theirs.stamp.hlc || ours.expires() <= theirs.expires()) return std::nullopt;
+  // An expired record travels without its value, and the sender's clock may be ahead.
+  const bool has_expired = theirs.expires() <= facts.now + facts.max_drift;
+  const bool is_same = winner.has_value && winner.value == held.value && winner.attributes == held.attributes;
+  // Every member must act against an expired winner, or its readers would miss. Otherwise the writer suffices.
+  if (!has_expired && !(is_same && facts.is_own)) return std::nullopt;
+  // The new version must not pass an erase. The winner may be a load that has replaced one, or an erase may be on
+  // its way. Neither is possible if this node still serves `held` after applying all writes of that millisecond.
+  const Hlc as_of = load_time_after(theirs.as_of);
+  if (as_of.ms() != ours.as_of.ms() || as_of.ms() >= facts.applied_before) return std::nullopt;
+  return as_of;
 }
 
 }  // namespace geolru::crdt

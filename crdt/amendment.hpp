@@ -2,9 +2,14 @@
 // Pure functions.
 //
 // If a touch were an ordinary write, it would beat a logout that is still on its way from another region. So a
-// touch or an atomic change is an *amendment*: a record with a new stamp, whose version lies only a few ticks
-// after the version that it read. A set, erase or clear of a later millisecond beats the amended value, and
+// touch or an atomic change is an *amendment*: a record with a new stamp, whose version stays in the millisecond
+// of the version that it read. A set, erase or clear of a later millisecond beats the amended value, and
 // therefore beats the amendment too. Only writers apply these rules, and the merge knows nothing of them.
+//
+// The 65,536 ticks of that millisecond order concurrent amendments. A touch moves at most two ticks, and an
+// increment 16. Any other change moves to a tick that rises with the value's age, so that it beats earlier
+// changes and many touches. Touches cannot do likewise, because they would then undo changes. Instead, a member
+// repeats a touch that has lost to an older one; see `time_to_repeat`.
 //
 // An entry "has no TTL" if it lives for all of either value of `max_ttl`; see max_ttls.hpp.
 #pragma once
@@ -36,6 +41,8 @@ struct AmendmentWish {
   /// The entry is a session or a row, so its first TTL takes only the step of a touch. A counter's first TTL
   /// takes a larger step, in order to beat concurrent increments.
   bool is_no_counter = false;
+  /// An increment takes a fixed step, so that the region with more increments wins, and not the later one.
+  bool is_increment = false;
 };
 
 /// The state of the amending node.
@@ -61,6 +68,20 @@ struct Amendment {
 /// the length of the stale period.
 [[nodiscard]] Amendment plan_amendment(const Meta& held, const Attributes& attributes,
                                        const AmendmentWish& wish, const AmendmentRules& rules);
+
+/// What a member knows when a peer's record beats the one that it serves.
+struct RepeatFacts {
+  WallMs now{};
+  Ms max_drift{};
+  WallMs applied_before{};  ///< The member has applied all other members' writes before this time.
+  bool is_own = false;      ///< The member has written the held record.
+};
+
+/// Called when `winner` beats `held`, which this member still serves. If `held` is an amendment, and `winner` is
+/// an older touch that would end the entry sooner, returns the version time at which the member must write `held`
+/// again. That time is in the same millisecond, so the TTL and the attributes stay valid.
+[[nodiscard]] std::optional<Hlc> time_to_repeat(const Incoming& held, const Incoming& winner,
+                                                const RepeatFacts& facts);
 
 /// Returns the options that yield these attributes in an entry with this whole TTL. Times count from `as_of`.
 [[nodiscard]] EntryOptions options_of(const Attributes& attributes, Ms ttl);

@@ -61,7 +61,7 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
                                           WallMs wall) {
   const Meta& meta = in.meta;
   const WallMs now = clock_.now(wall);
-  if (admitted.get().ms() + options_.retention() <= now) {
+  if (admitted.get().ms() + retention_ <= now) {
     if (!rules.precedes_loads) void_loads(meta);  // By another node's clock, the write may be recent.
     return Applied::forgettable;
   }
@@ -86,6 +86,13 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
 
     const bool wins = merged.holds != Merged::Holds::held_record;
     const Meta& before = held.record.meta;
+    if (wins && before.as_of != before.stamp.hlc && rules.may_repeat) {
+      const std::optional<Stored> repeated = repeat_amendment(shard, key, known, in, wall);
+      if (repeated) {
+        applied = Applied::outbid;
+        return repeated;
+      }
+    }
     const Origin own = self();
     if (meta.stamp.origin != own && (rules.forwards || (wins && before.stamp.origin == own)))
       shard.displaced().add(key.place, rules.forwards ? Hlc::at(now) : before.stamp.hlc);
@@ -93,18 +100,18 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
     if (is_tag_erase(meta) && (wins || before.version() != meta.version())) note_tag_erase(meta);
     if (rules.confirms != Confirming{}) shard.prepare_confirming();
     const Streams streams = rules.streams();
-    std::optional<Stored> stored;
+    Stored stored;
     if (wins) {
       if (!shard.origins().can_add(meta.stamp.origin)) return refuse(applied, Applied::refused);
       if (merged.holds == Merged::Holds::incoming_stub) block = {};
       stored = put_winner(shard, meta, key, known, std::move(block), merged.absence, rules, wall);
-      applied = stored->block != nullptr ? Applied::stored : Applied::stubbed;
+      applied = stored.block != nullptr ? Applied::stored : Applied::stubbed;
     } else if (streams != Streams::nobody) {
       shard.note_change(key, known, streams);
     }
     if (streams != Streams::nobody) note_change(key.place);
     if (rules.confirms != Confirming{}) confirm_if_same(shard, key, in, rules.confirms);
-    return stored;
+    return wins ? std::optional{stored} : std::nullopt;
   });
   // Even a clear that lost voids loads.
   const bool is_flush = meta.deleted && meta.hash == flush_hash;
@@ -122,6 +129,32 @@ void EngineStore::add_locked_facts(MergeFacts& facts, const Shard& shard, const 
   if (in.meta.as_of > facts.unsafe_up_to) return;
   const Block* const served = shard.served(known, key, facts.now);
   facts.is_held_current = served != nullptr && !gc_floor_.is_pending_for(served->as_of());
+}
+
+/// Called when a peer's record is about to replace an amendment. Writes a session again if `time_to_repeat` asks
+/// for that, so that no read here misses the session.
+///
+/// The new version is below the stamp of the held record. So it loses to every erase that this node has made
+/// since that record came, including a clear that has not reached this shard yet.
+[[gnu::noinline]] std::optional<StoreCore::Stored> EngineStore::repeat_amendment(
+    Shard& shard, const LookupKey& key, const Known& known, const Incoming& winner, WallMs wall) {
+  const Block* const held = known.block();
+  if (held == nullptr || options_.key_rules.of(held->key()) != KeyRule::session) return std::nullopt;
+  const WallMs now = clock_.now(wall);
+  if (!shard.is_hit(*held, now) || shard.hides(*held)) return std::nullopt;
+  // A resync drops an old value unless the peer confirms exactly its version.
+  if (gc_floor_.is_pending_for(held->as_of())) return std::nullopt;
+  const RepeatFacts facts{.now = now,
+                          .max_drift = options_.max_drift,
+                          .applied_before = applied_before_.load(std::memory_order_acquire),
+                          .is_own = held->provenance() == Provenance::written};
+  const std::optional<Hlc> as_of =
+      time_to_repeat(as_incoming(shard.meta_of(key, known), held), winner, facts);
+  if (!as_of) return std::nullopt;
+  BlockRef block{Block::make(*arena_, held->key(), held->value(), true, held->attributes().bytes())};
+  const Meta meta{key.hash, {clock_.tick(wall), self()}, *as_of, held->ttl_ms()};
+  Written written;
+  return put_own(shard, meta, key, std::move(block), Provenance::written, written);
 }
 
 /// Stores a peer's record that has won the merge. Without a block, it becomes a stub with this `absence`.
@@ -223,7 +256,7 @@ Stamps EngineStore::gc_horizons() {
       if (!row.gc_horizon.is_zero()) raise_stamp(gc_horizons, row.origin, row.gc_horizon);
     }
   });
-  drop_gc_horizons_up_to(gc_horizons, clock_.last().ms() - options_.retention());
+  drop_gc_horizons_up_to(gc_horizons, clock_.last().ms() - retention_);
   fold_gc_horizons(gc_horizons);
   return gc_horizons;
 }
@@ -232,7 +265,7 @@ std::optional<Stamps> EngineStore::take_risen_gc_horizons() {
   if (are_gc_horizons_replaced_.exchange(false)) return std::nullopt;
   Stamps risen;
   each_shard([&](Shard& shard) { shard.stubs().take_risen(risen); });
-  drop_gc_horizons_up_to(risen, clock_.last().ms() - options_.retention());
+  drop_gc_horizons_up_to(risen, clock_.last().ms() - retention_);
   return risen;
 }
 
@@ -241,7 +274,7 @@ void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons) {
   {
     const Lock adopting{adopted_mutex_};
     Stamps all = adopted_gc_horizons_;  // A copy, so that a failed allocation changes no GC horizon.
-    drop_gc_horizons_up_to(all, clock_.last().ms() - options_.retention());
+    drop_gc_horizons_up_to(all, clock_.last().ms() - retention_);
     for (const auto& [origin, gc_horizon] : gc_horizons) {
       raise_stamp(all, origin, gc_horizon);
       highest = std::max(highest, gc_horizon);

@@ -165,7 +165,8 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
                            .is_ordinary = is_set || !options_.replicated,
                            .is_hash = operation.entry.is_hash,
                            .added_tags = operation.action == Action::amend ? operation.entry.tags : Tags{},
-                           .is_no_counter = has_rule(operation.key) && !parse_decimal(seen.entry->value())};
+                           .is_no_counter = has_rule(operation.key) && !parse_decimal(seen.entry->value()),
+                           .is_increment = operation.action == Action::increment};
   Amendment planned = plan_amendment(*seen.meta, seen.entry->attributes(), wish,
                                      {options_.max_ttl, options_.max_drift, self(), wall, now,
                                       first_ttl_at_.load(std::memory_order_relaxed), options_.other_max_ttl});

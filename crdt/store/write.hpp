@@ -30,7 +30,10 @@ enum class Applied {
   stored,  ///< The record won, and its value was stored.
   /// The record won, but became a stub: its value is missing, expired, unsafe, cleared or does not fit.
   stubbed,
-  unchanged,    ///< The store already holds the same or a newer record.
+  unchanged,  ///< The store already holds the same or a newer record.
+  /// The record lost, because this node has repeated the held amendment above it. The caller must have the links
+  /// send that write.
+  outbid,
   forgettable,  ///< The record is past retention. Nothing changed.
   refused,      ///< The table of origins is full, or the key does not match its hash. Nothing changed.
   outdated,     ///< A GC horizon rose since the rules were computed. Nothing changed; retry with new rules.
@@ -51,6 +54,8 @@ struct ApplyRules {
   bool is_missed = false;       ///< A local reader waits for the value, so it may evict any entry.
   bool forwards = false;        ///< Like `relay`, but for all links, as if this node had written the key.
   bool precedes_loads = false;  ///< The key's loader has yet to begin, so the record voids no load.
+  bool may_repeat =
+      false;  ///< This node is a member that can send a write of its own; see `Applied::outbid`.
 
   [[nodiscard]] Streams streams() const {
     return forwards ? Streams::writers : relay ? Streams::relays : Streams::nobody;

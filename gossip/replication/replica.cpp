@@ -92,7 +92,8 @@ crdt::ApplyRules Replica::rules_for_follower() {
 }
 
 crdt::ApplyRules Replica::rules_for(const Link& link, bool is_late) {
-  crdt::ApplyRules rules{.unsafe_up_to = unsafe_for(link, is_late), .relay = link.relays()};
+  crdt::ApplyRules rules{
+      .unsafe_up_to = unsafe_for(link, is_late), .relay = link.relays(), .may_repeat = !is_quarantined()};
   rules.gc_horizons_revision = gc_horizons_revision_;
   return rules;
 }
@@ -112,6 +113,7 @@ crdt::Applied Replica::apply(Now now, const crdt::Incoming& record, crdt::Admitt
     completeness_.give_up();
     return crdt::Applied::outdated;
   }
+  if (applied == crdt::Applied::outbid) timers_.now(Timer::pump);
   if (applied == crdt::Applied::stubbed && !record.meta.deleted && record.meta.expires() > now.wall) {
     ++values_stubbed_;
     completeness_.on_stub(now, record.meta.hash);

@@ -33,9 +33,10 @@ class Atomic(Base):
     def touch(self, key: Key, ttl: Duration, *, slack: float = 1 / 16, renews: bool = False) -> bool:
         """Makes `key` expire `ttl` from now. Returns False if this node has no value. A follower may wait.
 
-        Unlike a `set` of the same value, it never undoes another node's erase. It writes nothing if it would
-        add less than `slack` times the TTL. The entry ends at most `max_ttl` after its value was set. With
-        `renews`, it can always reach half of `max_ttl` from now, but may undo an erase that is that late.
+        Unlike a `set` of the same value, it loses to another node's concurrent erase. It writes nothing if
+        it would add less than `slack` times the TTL. The entry ends at most `max_ttl` after its value was
+        set. With `renews`, it can always reach half of `max_ttl` from now, but may undo an erase that is that
+        late.
         """
         return self._node().touch(key, milliseconds("ttl", ttl), slack, renews)
 
