@@ -159,14 +159,18 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
     return {std::nullopt, plan, now + plan.ttl()};
   }
   const bool keeps_expiry = operation.keeps_expiry && operation.action != Action::expire;
+  const bool is_number = parse_decimal(seen.entry->value()).has_value(), is_listed = has_rule(operation.key);
+  // The server swaps in the sum for the increments of a transaction, a script or a pipeline.
+  const bool is_increment =
+      operation.action == Action::increment || (is_number && !is_listed && parse_decimal(operation.value));
   const AmendmentWish wish{.changes_value = operation.action != Action::expire,
                            .ttl = keeps_expiry ? std::nullopt : std::optional{ttl},
                            .renewal = operation.renewal,
                            .is_ordinary = is_set || !options_.replicated,
                            .is_hash = operation.entry.is_hash,
                            .added_tags = operation.action == Action::amend ? operation.entry.tags : Tags{},
-                           .is_no_counter = has_rule(operation.key) && !parse_decimal(seen.entry->value()),
-                           .is_increment = operation.action == Action::increment};
+                           .is_no_counter = is_listed && !is_number,
+                           .is_increment = is_increment};
   Amendment planned = plan_amendment(*seen.meta, seen.entry->attributes(), wish,
                                      {options_.max_ttl, options_.max_drift, self(), wall, now,
                                       first_ttl_at_.load(std::memory_order_relaxed), options_.other_max_ttl});

@@ -95,10 +95,10 @@ TEST_CASE("order: one later save beats several earlier ones", "[atomic]") {
   CHECK(sides.b.value(11'000) == "new");
 }
 
-TEST_CASE("order: more increments beat a later one", "[atomic]") {
+TEST_CASE("order: more increments beat a later one, also if that swaps in its sum", "[atomic]") {
   Sides sides{"counter"};
   for (int i = 0; i < 2; ++i) sides.a.increment(2'000);
-  sides.b.increment(100'000);
+  GENERATE(true, false) ? sides.b.increment(100'000) : sides.b.modify("6", 100'000);
   sides.heal(100'000);
   CHECK(sides.b.value(100'000) == "7");
 }
