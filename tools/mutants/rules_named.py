@@ -54,7 +54,7 @@ BY_NAMED_TESTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      ["lib throttle: each call"]),
     ("store: adopted GC horizons end",
      [("crdt/store/engine_store.cpp",
-       "drop_gc_horizons_up_to(all, clock_.last().ms() - options_.retention());", "")],
+       "drop_gc_horizons_up_to(all, clock_.last().ms() - retention_);", "")],
      ["crdt stubs: adopted floors that"]),
     ("store: a sparse index asks for sweeps",
      [("crdt/shard/shard.hpp",
