@@ -54,8 +54,7 @@ struct ApplyRules {
   bool is_missed = false;       ///< A local reader waits for the value, so it may evict any entry.
   bool forwards = false;        ///< Like `relay`, but for all links, as if this node had written the key.
   bool precedes_loads = false;  ///< The key's loader has yet to begin, so the record voids no load.
-  bool may_repeat =
-      false;  ///< This node is a member that can send a write of its own; see `Applied::outbid`.
+  bool may_repeat = false;      ///< This node is a member, and may write; see `Applied::outbid`.
 
   [[nodiscard]] Streams streams() const {
     return forwards ? Streams::writers : relay ? Streams::relays : Streams::nobody;
