@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <locale>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -18,14 +17,31 @@ namespace {
 
 /// Returns whether `c` belongs to the class that is written as % and `letter`.
 bool is_in_class(unsigned char c, unsigned char letter) {
-  using Type = std::ctype<char>;
-  static constexpr std::array masks{Type::alpha, Type::cntrl, Type::digit, Type::lower, Type::punct,
-                                    Type::space, Type::upper, Type::alnum, Type::xdigit};
-  const auto lower = static_cast<unsigned char>(std::tolower(letter));
-  const std::size_t index = std::string_view{"acdlpsuwxz"}.find(static_cast<char>(lower));
-  if (index == std::string_view::npos) return c == letter;
-  const bool is_member = lower == 'z' ? c == 0 : (Type::classic_table()[c] & masks[index]) != 0;
-  return is_member == (letter == lower);  // A capital letter means the complement.
+  const auto answer = [&](int is_member) { return (is_member != 0) != (std::isupper(letter) != 0); };
+  switch (std::tolower(letter)) {
+    case 'a':
+      return answer(std::isalpha(c));
+    case 'c':
+      return answer(std::iscntrl(c));
+    case 'd':
+      return answer(std::isdigit(c));
+    case 'l':
+      return answer(std::islower(c));
+    case 'p':
+      return answer(std::ispunct(c));
+    case 's':
+      return answer(std::isspace(c));
+    case 'u':
+      return answer(std::isupper(c));
+    case 'w':
+      return answer(std::isalnum(c));
+    case 'x':
+      return answer(std::isxdigit(c));
+    case 'z':
+      return answer(c == 0);
+    default:
+      return c == letter;
+  }
 }
 
 /// `set` is the text between the brackets.
