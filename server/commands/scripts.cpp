@@ -19,46 +19,57 @@ Interpreter& interpreter_of(Call& call) {
   return *call.server.interpreter;
 }
 
-const Command& allowed_in_script(Arguments words, bool may_write) {
-  const Command* const command = find_command(words);
-  if (command == nullptr)
-    throw CommandError{"ERR Unknown Redis command called from script" + why_missing(words[0])};
-  if (!command->accepts(words.size()))
-    throw CommandError{"ERR Wrong number of args calling Redis command from script"};
-  const bool has_keys = command->keys.first != 0 && !command->has(Command::runs_script);
-  if (!has_keys && !command->has(Command::in_scripts))
-    throw CommandError{"ERR This Redis command is not allowed from script"};
-  if (command->has(Command::writes) && !may_write)
-    throw CommandError{"ERR Write commands are not allowed from read-only scripts."};
-  return *command;
-}
+/// Runs the commands of one run of a script.
+class ScriptCommands {
+ public:
+  ScriptCommands(Call& script, bool may_write) : script_{script}, may_write_{may_write} {}
 
-/// Returns the function that runs the commands of one run of a script. The commands share the memory for keys.
-auto runner_for(Call& script, bool may_write) {
-  return [&script, may_write, stored = std::vector<std::string>{}](Arguments words, Buffer& out) mutable {
-    stored.clear();
-    Reply reply{out, Protocol::resp2};
+  void run(Arguments words, Buffer& out) {
+    keys_.clear();
     try {
-      const Command& command = allowed_in_script(words, may_write);
-      command.keys.for_each(words, [&](std::string_view key) {
-        check_not_reserved(key, script.client.database);
-        stored.push_back(database_prefix(script.client.database).append(key));
-        if (command.has(Command::reads) && script.client.tracks_reads())
-          script.server.tracking.on_read(stored.back(), script.client.id);
-      });
-      const std::vector<std::string_view> keys{stored.begin(), stored.end()};
-      Call call{script.server, script.caller, script.client, command, words, keys, script.drafts, out, reply};
+      const Command& command = allowed_command(words);
+      command.keys.for_each(words, [&](std::string_view key) { add_key(command, key); });
+      const std::vector<std::string_view> keys{keys_.begin(), keys_.end()};
+      Call call{
+          script_.server,        script_.caller, script_.client, command, words, keys, script_.drafts, out,
+          {out, Protocol::resp2}};
       call.is_nested = true;
       command.handler(call);
-      for (const std::string_view key : keys) script.drafts.note_use(key);
+      for (const std::string_view key : keys) script_.drafts.note_use(key);
     } catch (const CommandError& problem) {
       out.truncate(0);
-      reply.error(problem.what());
+      Reply{out, Protocol::resp2}.error(problem.what());
     }
-    if (script.drafts.bytes() > script.server.settings.max_script_bytes)
+    if (script_.drafts.bytes() > script_.server.settings.max_script_bytes)
       throw CommandError{"ERR the script's keys and new values exceed max_script_bytes"};
-  };
-}
+  }
+
+ private:
+  [[nodiscard]] const Command& allowed_command(Arguments words) const {
+    const Command* const command = find_command(words);
+    if (command == nullptr)
+      throw CommandError{"ERR Unknown Redis command called from script" + why_missing(words[0])};
+    if (!command->accepts(words.size()))
+      throw CommandError{"ERR Wrong number of args calling Redis command from script"};
+    const bool has_keys = command->keys.first != 0 && !command->has(Command::runs_script);
+    if (!has_keys && !command->has(Command::in_scripts))
+      throw CommandError{"ERR This Redis command is not allowed from script"};
+    if (command->has(Command::writes) && !may_write_)
+      throw CommandError{"ERR Write commands are not allowed from read-only scripts."};
+    return *command;
+  }
+
+  void add_key(const Command& command, std::string_view key) {
+    check_not_reserved(key, script_.client.database);
+    keys_.push_back(database_prefix(script_.client.database).append(key));
+    if (command.has(Command::reads) && script_.client.tracks_reads())
+      script_.server.tracking.on_read(keys_.back(), script_.client.id);
+  }
+
+  Call& script_;
+  const bool may_write_;
+  std::vector<std::string> keys_;  // Of the current command.
+};
 
 enum class Given : std::uint8_t { source, digest };
 
@@ -74,11 +85,11 @@ void eval(Call& call) {
       Script == Given::source ? interpreter.load(given) : to_lower(given.substr(0, 41));
   if (!interpreter.knows(digest)) throw CommandError{"NOSCRIPT No matching script. Please use EVAL."};
 
-  auto run_command = runner_for(call, call.command.has(Command::writes) && interpreter.may_write(digest));
+  ScriptCommands commands{call, call.command.has(Command::writes) && interpreter.may_write(digest)};
   interpreter.run(digest,
                   {.keys = rest.first(call.keys.size()),
                    .arguments = rest.subspan(call.keys.size()),
-                   .call = std::ref(run_command),
+                   .call = [&](Arguments words, Buffer& out) { commands.run(words, out); },
                    .protocol = call.client.protocol},
                   call.out);
 }
