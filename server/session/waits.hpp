@@ -2,7 +2,6 @@
 // the event loop's thread.
 #pragma once
 
-#include <memory>
 #include <utility>
 
 #include "server/net/transport.hpp"
@@ -40,14 +39,23 @@ class Waits {
         transport_.wake();  // Wakes this session last, so that the clients which `take` unblocked run first.
       });
     };
-    const auto end_start = [](Node* node) { node->starting_call = nullptr; };
-    const std::unique_ptr<Node, decltype(end_start)> starting{&node_, end_start};
-    node_.starting_call = &is_answered;
+    const Starting starting{node_, &is_answered};
     begin(std::move(done));
     if (!is_answered) ++pending_;
   }
 
  private:
+  class Starting {
+   public:
+    Starting(Node& node, const bool* call) : node_{node} { node.starting_call = call; }
+    ~Starting() { node_.starting_call = nullptr; }
+    Starting(const Starting&) = delete;
+    Starting& operator=(const Starting&) = delete;
+
+   private:
+    Node& node_;
+  };
+
   Node& node_;
   Transport& transport_;
   const ClientId id_;
