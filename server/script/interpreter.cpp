@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "server/script/sandbox.hpp"
+#include "server/script/source.hpp"
 #include "server/script/values.hpp"
 
 namespace geolru::server {

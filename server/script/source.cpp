@@ -1,7 +1,6 @@
-// server/script/source.cpp – adapts the text of a script for Lua 5.1 to Lua 5.4. Thread-safe.
-#include <algorithm>
+#include "server/script/source.hpp"
 
-#include "server/script/sandbox.hpp"
+#include <algorithm>
 
 namespace geolru::server {
 namespace {
