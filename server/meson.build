@@ -42,6 +42,7 @@ server_sources = files(
   'keys/draft.cpp',
   'keys/key_batches.cpp',
   'keys/keyspace.cpp',
+  'keys/scans.cpp',
   'keys/seen_keys.cpp',
   'keys/tracking.cpp',
   'loop/connection.cpp',

@@ -4,6 +4,7 @@
 
 #include "server/commands/fields.hpp"
 #include "server/commands/numbers.hpp"
+#include "server/commands/scan_options.hpp"
 #include "server/commands/table.hpp"
 
 namespace geolru::server {

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "server/base/databases.hpp"
+#include "server/commands/scan_options.hpp"
 #include "server/commands/table.hpp"
 
 namespace geolru::server {

@@ -1,7 +1,6 @@
 // server/commands/table.hpp – the table of commands, and what their handlers get. Loop-bound.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -174,18 +173,6 @@ void check_not_reserved(std::string_view key, unsigned database);
 
 /// Throws Redis' error unless `text` may appear in CLIENT LIST. `what` begins the message.
 void check_printable(std::string_view text, const std::string& what);
-
-/// The arguments that SCAN and HSCAN share.
-struct ScanOptions {
-  std::string_view pattern = "*";
-  std::size_t count = 10;
-  std::optional<std::string_view> type;
-  bool has_values = true;  ///< False after NOVALUES.
-};
-
-// These throw CommandError.
-[[nodiscard]] std::uint64_t parse_cursor(std::string_view text);
-[[nodiscard]] ScanOptions parse_scan_options(const Call& call, std::size_t first);
 
 // -- Requests that can be batched, because they cannot fail ----------------------------------------------
 

@@ -16,6 +16,7 @@
 #include <geolru/version.hpp>
 
 #include "server/base/log.hpp"
+#include "server/config/environment.hpp"
 #include "server/config/setting_names.hpp"
 #include "server/resp/words.hpp"
 

@@ -1,4 +1,5 @@
-// server/config/environment.cpp – reads the settings that have a `GEOLRU_` variable. Not thread-safe.
+#include "server/config/environment.hpp"
+
 #include <array>
 #include <cstdlib>
 #include <filesystem>
@@ -10,7 +11,6 @@
 
 #include "server/base/log.hpp"
 #include "server/config/setting_names.hpp"
-#include "server/config/settings.hpp"
 #include "server/resp/words.hpp"
 
 namespace geolru::server {

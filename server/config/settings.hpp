@@ -74,13 +74,6 @@ struct SettingInfo {
 /// which names the setting, if it is unknown or a value cannot be parsed.
 void assign(Settings& settings, std::string_view name, std::span<const std::string> values);
 
-/// Returns the value of GEOLRU_CONFIG, or an empty string.
-[[nodiscard]] std::string config_path_from_environment();
-
-/// Throws std::invalid_argument, which names the variable. Changes the environment, so it must run before any
-/// thread starts.
-void assign_from_environment(Settings& settings);
-
 /// Reads `password_file`, and then `other_password_file`. Throws std::invalid_argument at the first unusable
 /// file, whose password stays. `skips_pipes` leaves out pipes and devices, where a second read could block.
 void read_password_files(Settings& settings, bool skips_pipes = false);

@@ -4,11 +4,8 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
-#include <utility>
 
 #include <geolru/scan.hpp>
-
-#include "server/base/error.hpp"
 
 namespace geolru::server {
 
@@ -30,34 +27,11 @@ class Scans {
   explicit Scans(std::uint64_t seed) : last_name_{seed} {}
 
   /// Throws CommandError if the state is forgotten.
-  [[nodiscard]] ScanState resume(std::uint64_t cursor) {
-    if (cursor == 0) return {};
-    const std::lock_guard lock{mutex_};
-    const auto found = states_.find(cursor);
-    if (found == states_.end())
-      throw CommandError{"ERR invalid cursor: it is of another server, or too old; begin again with 0"};
-    // A client may repeat its last step if the reply was lost, but has no use for the one before.
-    states_.erase(found->second.previous);
-    return found->second.state;
-  }
+  [[nodiscard]] ScanState resume(std::uint64_t cursor);
   /// Returns the cursor for the step after the one that `previous` began.
-  [[nodiscard]] std::uint64_t suspend(ScanState state, std::uint64_t previous) {
-    if (state.is_done()) return 0;
-    const std::lock_guard lock{mutex_};
-    last_name_ = last_name_ % scan_name_max + 1;
-    if (states_.size() == suspended_scans_max) {
-      const auto oldest = states_.lower_bound(last_name_);  // Names wrap around.
-      states_.erase(oldest != states_.end() ? oldest : states_.begin());
-    }
-    states_.insert_or_assign(last_name_, Suspended{std::move(state), previous});
-    return last_name_;
-  }
+  [[nodiscard]] std::uint64_t suspend(ScanState state, std::uint64_t previous);
 
  private:
-  /// The largest cursor number. Some clients keep a cursor in 32 bits.
-  static constexpr std::uint64_t scan_name_max = (std::uint64_t{1} << 31) - 1;
-  static constexpr std::size_t suspended_scans_max = 8192;
-
   struct Suspended {
     ScanState state;
     std::uint64_t previous = 0;

@@ -1,4 +1,5 @@
-// server/script/patterns.cpp – Lua 5.1 pattern matching that obeys a script's time limit. Not thread-safe.
+#include "server/script/patterns.hpp"
+
 #include <lua.hpp>
 
 #include <algorithm>
@@ -9,7 +10,6 @@
 #include <vector>
 
 #include "server/script/budget.hpp"
-#include "server/script/sandbox.hpp"
 #include "server/script/values.hpp"
 
 namespace geolru::server {

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "server/script/budget.hpp"
+#include "server/script/patterns.hpp"
 #include "server/script/source.hpp"
 #include "server/script/values.hpp"
 

@@ -10,8 +10,4 @@ namespace geolru::server {
 /// does, but no files, modules, bytecode, coroutines or debug library. The state's allocator must be a Budget.
 void open_sandbox(lua_State* lua);
 
-/// Replaces find, match, gmatch and gsub in the global table `string`. Lua's own matcher backtracks, can take
-/// exponential time, and cannot be interrupted. The replacements check the script's Budget regularly.
-void open_patterns(lua_State* lua);
-
 }  // namespace geolru::server
