@@ -38,6 +38,7 @@ lib_sources = files(
   'load/refreshes.cpp',
   'load/verifications.cpp',
   'observe/cache_observe.cpp',
+  'observe/log.cpp',
   'observe/metric_table.cpp',
   'observe/metrics.cpp',
   'observe/stats.cpp',
@@ -52,6 +53,7 @@ lib_sources = files(
   'value.cpp',
   'waiting.cpp',
   'write_throttle.cpp',
+  'write_token.cpp',
 )
 
 # Hidden names are reachable in this archive, so the tests link it and not the library itself.
