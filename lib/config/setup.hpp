@@ -1,5 +1,5 @@
-// lib/config/setup.hpp – checks the user's options and translates them for the layers below.
-// Together with the clocks in cache.cpp the only place that asks the system for entropy and names.
+// lib/config/setup.hpp – translates the user's options for the layers below, after checking them.
+// Apart from the clocks in cache.cpp, only this file asks the system for entropy and names.
 #pragma once
 
 #include <geolru/options.hpp>
