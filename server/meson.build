@@ -63,6 +63,7 @@ server_sources = files(
   'session/replies.cpp',
   'session/session.cpp',
   'session/session_batches.cpp',
+  'session/session_pushes.cpp',
   'session/steps.cpp',
   'session/stopwatch.cpp',
 )
