@@ -1,4 +1,4 @@
-// server/commands/table.hpp – the table of commands, and what their handlers get. Loop-bound.
+// server/commands/table.hpp – the table of commands. Loop-bound.
 #pragma once
 
 #include <cstdint>
@@ -8,16 +8,11 @@
 #include <string_view>
 #include <vector>
 
-#include "server/commands/caller.hpp"
-#include "server/commands/services.hpp"
-#include "server/keys/drafts.hpp"
+#include "server/commands/call.hpp"
 #include "server/resp/parser.hpp"
 #include "server/resp/words.hpp"
 
 namespace geolru::server {
-
-struct Command;
-using Arguments = std::span<const std::string_view>;
 
 /// What a command must know of its keys before it runs. A later need includes the earlier ones.
 enum class Need : std::uint8_t {
@@ -26,29 +21,6 @@ enum class Need : std::uint8_t {
   look,      ///< The entry, without counting as a use of a key that is here.
   read,      ///< The entry.
   rewrite,   ///< The entry, for a write that depends on it.
-};
-
-/// One run of a command. The keys have been gathered as the command's `Need` says. The handler edits drafts,
-/// and then writes exactly one reply, throws or starts a job.
-struct Call {
-  Services& server;
-  Caller& caller;
-  Client& client;
-  const Command& command;
-  Arguments arguments;  ///< The command's name comes first.
-  Arguments keys;       ///< The keys among the arguments, as they are stored.
-  Drafts& drafts;
-  Buffer& out;
-  Reply reply;
-  bool is_nested = false;  ///< It is part of a script, or of a step that needs a decider.
-  /// The values of the keys, if `reads_strings` could be used.
-  std::optional<std::span<const std::optional<Value>>> strings;
-
-  /// Returns the draft of one of `keys`.
-  [[nodiscard]] Draft& draft(std::size_t index = 0);
-
-  /// Parses an argument. Throws Redis' error for a bad number.
-  [[nodiscard]] std::int64_t integer(std::size_t index) const;
 };
 
 /// The positions of a command's keys among its arguments.
