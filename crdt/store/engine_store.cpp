@@ -1,7 +1,5 @@
-// crdt/store/engine_store.cpp – merges the records of peers, and keeps the GC horizons and origins.
+// crdt/store/engine_store.cpp – merges single records from peers, and gives single records to peers.
 #include "crdt/store/engine_store.hpp"
-
-#include <algorithm>
 
 #include "crdt/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
@@ -33,26 +31,6 @@ void confirm_if_same(Shard& shard, const LookupKey& key, const Incoming& in, Con
 std::nullopt_t refuse(Applied& result, Applied why) {
   result = why;
   return std::nullopt;
-}
-
-/// Removes the GC horizons up to `forgotten`. Every write from before that time has expired on all nodes.
-void drop_gc_horizons_up_to(Stamps& gc_horizons, WallMs forgotten) {
-  std::erase_if(gc_horizons, [&](const auto& gc_horizon) { return gc_horizon.second.ms() <= forgotten; });
-}
-
-/// If the GC horizons do not fit into a digest, merges the lowest ones into the horizon of Origin::others.
-void fold_gc_horizons(Stamps& gc_horizons) {
-  if (gc_horizons.size() < limits::digest_rows_max) return;
-  std::vector<Hlc> heights;
-  heights.reserve(gc_horizons.size());
-  for (const auto& [origin, gc_horizon] : gc_horizons) heights.push_back(gc_horizon);
-  const auto last = heights.begin() + static_cast<std::ptrdiff_t>(limits::origins_dropped_at_once);
-  std::ranges::nth_element(heights, last);
-  const Hlc up_to = *last;
-  std::erase_if(gc_horizons, [&](const auto& gc_horizon) {
-    return gc_horizon.second <= up_to && gc_horizon.first != Origin::others;
-  });
-  raise_stamp(gc_horizons, Origin::others, up_to);
 }
 
 }  // namespace
@@ -180,24 +158,6 @@ StoreCore::Stored EngineStore::put_winner(Shard& shard, const Meta& meta, const 
   return stored;
 }
 
-void EngineStore::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks) {
-  each_shard([&](Shard& shard) { shard.stubs().keep_uncovered(watermarks); });
-}
-
-void EngineStore::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged,
-                                      const std::shared_ptr<const Stamps>& provisional) {
-  each_shard([&](Shard& shard) { shard.stubs().keep_unacknowledged(acknowledged, provisional); });
-}
-
-StubPressure EngineStore::stub_pressure() {
-  StubPressure most;
-  each_shard([&](const Shard& shard) {
-    const StubPressure own = shard.stubs().pressure(clock_.last().ms());
-    most = {std::max(most.level, own.level), std::max(most.horizon, own.horizon)};
-  });
-  return most;
-}
-
 bool EngineStore::awaits(KeyHash key_hash, Version version, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LockedKey locked{*this, lookup_key(key_hash)};
@@ -243,157 +203,6 @@ void EngineStore::forward(KeyHash key_hash) {
   locked.shard.displaced().add(locked.key.place, clock_.last());
   locked.shard.note_change(locked.key, locked.known, Streams::writers);
   note_change(locked.key.place);
-}
-
-Stamps EngineStore::gc_horizons() {
-  Stamps gc_horizons;
-  {
-    const Lock adopting{adopted_mutex_};
-    gc_horizons = adopted_gc_horizons_;
-  }
-  each_shard([&](const Shard& shard) {
-    for (const Origins::Row& row : shard.origins().rows()) {
-      if (!row.gc_horizon.is_zero()) raise_stamp(gc_horizons, row.origin, row.gc_horizon);
-    }
-  });
-  drop_gc_horizons_up_to(gc_horizons, clock_.last().ms() - retention_);
-  fold_gc_horizons(gc_horizons);
-  return gc_horizons;
-}
-
-std::optional<Stamps> EngineStore::take_risen_gc_horizons() {
-  if (are_gc_horizons_replaced_.exchange(false)) return std::nullopt;
-  Stamps risen;
-  each_shard([&](Shard& shard) { shard.stubs().take_risen(risen); });
-  drop_gc_horizons_up_to(risen, clock_.last().ms() - retention_);
-  return risen;
-}
-
-void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons) {
-  Hlc highest;
-  {
-    const Lock adopting{adopted_mutex_};
-    Stamps all = adopted_gc_horizons_;  // A copy, so that a failed allocation changes no GC horizon.
-    drop_gc_horizons_up_to(all, clock_.last().ms() - retention_);
-    for (const auto& [origin, gc_horizon] : gc_horizons) {
-      raise_stamp(all, origin, gc_horizon);
-      highest = std::max(highest, gc_horizon);
-    }
-    fold_gc_horizons(all);
-    adopted_gc_horizons_ = std::move(all);
-  }
-  are_gc_horizons_replaced_ = true;
-  gc_floor_.adopt(highest);
-  follower_rows_.all_keys_came();
-}
-
-bool EngineStore::evict_origins(const PriorityOf& priority_of) {
-  bool has_dropped = false;
-  const Lock adopting{adopted_mutex_};
-  for (std::size_t i = 0; i < shards_.size(); ++i) {
-    const Hold shard{*this, i};
-    if (!shard->origins().is_full()) continue;
-    // Allocates first, so that the GC horizon cannot be lost.
-    adopted_gc_horizons_.reserve(adopted_gc_horizons_.size() + 1);
-    const Hlc highest = shard->drop_origins(limits::origins_dropped_at_once, priority_of);
-    has_dropped = has_dropped || !shard->origins().is_full();
-    if (!highest.is_zero()) raise_stamp(adopted_gc_horizons_, Origin::others, highest);
-    are_gc_horizons_replaced_ = true;
-    gc_floor_.raise(highest);
-  }
-  return has_dropped;
-}
-
-void EngineStore::end_confirming() {
-  each_shard([](Shard& shard) { shard.forget_confirmed(); });
-}
-
-bool EngineStore::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at,
-                                   std::size_t slots, std::uint64_t* dropped) {
-  const auto contains = [&](Confirming part) {
-    const auto after = std::ranges::upper_bound(confirmed, part, {}, &ConfirmingRanges::value_type::first);
-    return after != confirmed.begin() && part <= std::prev(after)->second;
-  };
-  return scan_some(at, slots, [&](Shard& shard, const std::vector<Slot>& some) {
-    shard.prepare_confirming();  // Needed even if nothing was confirmed: it keeps the index from shrinking.
-    for (const Slot& slot : some) {
-      if (slot.meta.as_of > up_to) continue;
-      shard.unsent().discard(slot.place);
-      if (!slot.cell || contains(shard.confirmed(slot.cell))) continue;
-      if (dropped != nullptr && shard.is_valid(*slot.cell.block(), clock_.last().ms())) ++*dropped;
-      shard.make_stub(slot.cell, Absence::doubtful);
-    }
-    // The count is the most stubs that this batch can have added.
-    trim_stubs(shard, limits::slots_per_hold_max);
-  });
-}
-
-void EngineStore::new_incarnation(Origin self) {
-  // Taking each shard's lock once ensures that no write of the old incarnation is running when this returns.
-  self_.store(static_cast<std::uint64_t>(self), std::memory_order_release);
-  each_shard([](const Shard&) {});
-}
-
-void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
-  const Lock clearing{clear_mutex_};
-  // Blocks atomic writes, because an amendment of an old entry could push the restarted clock ahead again.
-  const Raised under_way{is_clearing_};
-  std::vector<std::unique_ptr<Index::Table>> prepared;
-  each_shard([&](Shard& shard) { prepared.push_back(shard.prepare_forgetting()); });
-  // Nothing fails from here on.
-  clock_.restart(wall);
-  new_incarnation(self);  // After this call, no write stamped by the old clock is running.
-  for (std::size_t i = 0; i < shards_.size(); ++i) {
-    const Hold shard{*this, i};
-    shard->forget_everything(std::move(prepared[i]));
-    shard->free_dropped(limits::slots_per_turn_max / shards_.size());
-  }
-  erased_tags_.reset();
-  report({.kind = Change::Kind::cleared});  // Not local: no call of the application knows of it.
-  {
-    const Lock adopting{adopted_mutex_};
-    adopted_gc_horizons_.clear();
-  }
-  {
-    const Lock lock{oversize_.mutex};
-    oversize_.loads = {};
-  }
-  are_gc_horizons_replaced_ = true;
-  gc_floor_.reset();
-}
-
-std::vector<Origin> EngineStore::origins_held() {
-  std::vector<Origin> held;
-  each_shard([&](const Shard& shard) {
-    for (const Origins::Row& row : shard.origins().rows()) {
-      if (row.held() != 0) held.push_back(row.origin);
-    }
-  });
-  std::ranges::sort(held);
-  held.erase(std::unique(held.begin(), held.end()), held.end());
-  return held;
-}
-
-OrphanSummary EngineStore::orphan_summary(Origin origin, Hlc above) {
-  OrphanSummary summary;
-  each_shard([&](const Shard& shard) {
-    const auto number = shard.origins().find(origin);
-    if (!number) return;
-    const Origins::Row& row = shard.origins()[*number];
-    // Counts every shard: a sum that could fall as `above` rises might hide a new write.
-    summary.puts += row.puts;
-    if (row.held() != 0 && row.newest > above) summary.newest = std::max(summary.newest, row.newest);
-  });
-  return summary.empty() ? OrphanSummary{} : summary;
-}
-
-Hlc EngineStore::newest(Origin origin) {
-  Hlc newest;
-  each_shard([&](const Shard& shard) {
-    if (const auto number = shard.origins().find(origin))
-      newest = std::max(newest, shard.origins()[*number].newest);
-  });
-  return newest;
 }
 
 std::optional<Outgoing> EngineStore::show(KeyHash key_hash) {

@@ -77,7 +77,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "  if (!origins.is_full()) return;\n", "  if (!origins.is_full() || true) return;\n"),
     ("origins: and that of a shard's logs", "gossip/replication/replica.cpp",
      "(applied == crdt::Applied::refused && origin_evictor_.evict_from_store(now))", "false"),
-    ("origins: what is dropped leaves a GC horizon", "crdt/store/engine_store.cpp",
+    ("origins: what is dropped leaves a GC horizon", "crdt/store/engine_origins.cpp",
      "    if (!highest.is_zero()) raise_stamp(adopted_gc_horizons_, Origin::others, highest);\n", ""),
     ("origins: rows of strangers go first", "crdt/retention_priority.hpp",
      "row.priority == RetentionPriority::kept; });\n",

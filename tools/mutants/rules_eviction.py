@@ -144,7 +144,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "if (is_kept && lacks_space && options_.is_replicated())", "if (false)"),
     ("reserve: but not when its key is overwritten", "crdt/shard/shard.cpp",
      "  unsent().discard(stub.place);\n", ""),
-    ("reserve: nor when a resync puts it in doubt", "crdt/store/engine_store.cpp",
+    ("reserve: nor when a resync puts it in doubt", "crdt/store/engine_horizons.cpp",
      "      shard.unsent().discard(slot.place);\n", ""),
     ("idle: having been read does not protect an entry for ever", "crdt/shard/evictor.cpp",
      "if (!tick_history_.is_older(oldest.use().tick, idle_after, now))",

@@ -53,7 +53,7 @@ BY_NAMED_TESTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [("lib/observe/stats.cpp", "impl().throttle.delayed()", "0")],
      ["lib throttle: each call"]),
     ("store: adopted GC horizons end",
-     [("crdt/store/engine_store.cpp",
+     [("crdt/store/engine_horizons.cpp",
        "drop_gc_horizons_up_to(all, clock_.last().ms() - retention_);", "")],
      ["crdt stubs: adopted floors that"]),
     ("store: a sparse index asks for sweeps",

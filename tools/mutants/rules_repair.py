@@ -94,7 +94,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "gossip/replication/streams/sender_scans.cpp",
      "    Outbox::defer(link).catch_up = {",
      "    pushes_.on_begin(link, orphans(now), {}, false);\n    Outbox::defer(link).catch_up = {"),
-    ("pushes: an orphan summary counts the puts of every shard", "crdt/store/engine_store.cpp",
+    ("pushes: an orphan summary counts the puts of every shard", "crdt/store/engine_origins.cpp",
      "summary.puts += row.puts;", "if (row.newest > above) summary.puts += row.puts;"),
     ("pushes: delivered orphan writes start no push on a later link",
      "gossip/replication/repair/push_history.cpp",

@@ -24,7 +24,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "is_tag_erased_since(load, entry.tags) || erased", "erased"),
     ("tags: a load is lifted above the erase", "crdt/store/caller_loads.cpp",
      "  load.known = std::max(load.known, erased);\n", ""),
-    ("tags: an incarnation from nothing forgets the erases", "crdt/store/engine_store.cpp",
+    ("tags: an incarnation from nothing forgets the erases", "crdt/store/engine_origins.cpp",
      "  erased_tags_.reset();\n", ""),
     ("flush: hits see it", "crdt/shard/shard.cpp", "std::max(at, flushed_.as_of).raw", "at.raw"),
     ("flush: it spares the other databases", "crdt/shard/erased_tags.hpp",

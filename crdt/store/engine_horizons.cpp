@@ -1,0 +1,117 @@
+// crdt/store/engine_horizons.cpp – the GC horizons, which stand for the writes that a store has forgotten. A
+// resync adopts those of a peer, and drops the values that those writes may have replaced.
+#include <algorithm>
+
+#include "crdt/store/engine_store.hpp"
+#include "crdt/store/store_hold.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+/// Removes the GC horizons up to `forgotten`. Every write from before that time has expired on all nodes.
+void drop_gc_horizons_up_to(Stamps& gc_horizons, WallMs forgotten) {
+  std::erase_if(gc_horizons, [&](const auto& gc_horizon) { return gc_horizon.second.ms() <= forgotten; });
+}
+
+/// If the GC horizons do not fit into a digest, merges the lowest ones into the horizon of Origin::others.
+void fold_gc_horizons(Stamps& gc_horizons) {
+  if (gc_horizons.size() < limits::digest_rows_max) return;
+  std::vector<Hlc> heights;
+  heights.reserve(gc_horizons.size());
+  for (const auto& [origin, gc_horizon] : gc_horizons) heights.push_back(gc_horizon);
+  const auto last = heights.begin() + static_cast<std::ptrdiff_t>(limits::origins_dropped_at_once);
+  std::ranges::nth_element(heights, last);
+  const Hlc up_to = *last;
+  std::erase_if(gc_horizons, [&](const auto& gc_horizon) {
+    return gc_horizon.second <= up_to && gc_horizon.first != Origin::others;
+  });
+  raise_stamp(gc_horizons, Origin::others, up_to);
+}
+
+}  // namespace
+
+void EngineStore::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks) {
+  each_shard([&](Shard& shard) { shard.stubs().keep_uncovered(watermarks); });
+}
+
+void EngineStore::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged,
+                                      const std::shared_ptr<const Stamps>& provisional) {
+  each_shard([&](Shard& shard) { shard.stubs().keep_unacknowledged(acknowledged, provisional); });
+}
+
+StubPressure EngineStore::stub_pressure() {
+  StubPressure most;
+  each_shard([&](const Shard& shard) {
+    const StubPressure own = shard.stubs().pressure(clock_.last().ms());
+    most = {std::max(most.level, own.level), std::max(most.horizon, own.horizon)};
+  });
+  return most;
+}
+
+Stamps EngineStore::gc_horizons() {
+  Stamps gc_horizons;
+  {
+    const Lock adopting{adopted_mutex_};
+    gc_horizons = adopted_gc_horizons_;
+  }
+  each_shard([&](const Shard& shard) {
+    for (const Origins::Row& row : shard.origins().rows()) {
+      if (!row.gc_horizon.is_zero()) raise_stamp(gc_horizons, row.origin, row.gc_horizon);
+    }
+  });
+  drop_gc_horizons_up_to(gc_horizons, clock_.last().ms() - retention_);
+  fold_gc_horizons(gc_horizons);
+  return gc_horizons;
+}
+
+std::optional<Stamps> EngineStore::take_risen_gc_horizons() {
+  if (are_gc_horizons_replaced_.exchange(false)) return std::nullopt;
+  Stamps risen;
+  each_shard([&](Shard& shard) { shard.stubs().take_risen(risen); });
+  drop_gc_horizons_up_to(risen, clock_.last().ms() - retention_);
+  return risen;
+}
+
+void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons) {
+  Hlc highest;
+  {
+    const Lock adopting{adopted_mutex_};
+    Stamps all = adopted_gc_horizons_;  // A copy, so that a failed allocation changes no GC horizon.
+    drop_gc_horizons_up_to(all, clock_.last().ms() - retention_);
+    for (const auto& [origin, gc_horizon] : gc_horizons) {
+      raise_stamp(all, origin, gc_horizon);
+      highest = std::max(highest, gc_horizon);
+    }
+    fold_gc_horizons(all);
+    adopted_gc_horizons_ = std::move(all);
+  }
+  are_gc_horizons_replaced_ = true;
+  gc_floor_.adopt(highest);
+  follower_rows_.all_keys_came();
+}
+
+void EngineStore::end_confirming() {
+  each_shard([](Shard& shard) { shard.forget_confirmed(); });
+}
+
+bool EngineStore::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at,
+                                   std::size_t slots, std::uint64_t* dropped) {
+  const auto contains = [&](Confirming part) {
+    const auto after = std::ranges::upper_bound(confirmed, part, {}, &ConfirmingRanges::value_type::first);
+    return after != confirmed.begin() && part <= std::prev(after)->second;
+  };
+  return scan_some(at, slots, [&](Shard& shard, const std::vector<Slot>& some) {
+    shard.prepare_confirming();  // Needed even if nothing was confirmed: it keeps the index from shrinking.
+    for (const Slot& slot : some) {
+      if (slot.meta.as_of > up_to) continue;
+      shard.unsent().discard(slot.place);
+      if (!slot.cell || contains(shard.confirmed(slot.cell))) continue;
+      if (dropped != nullptr && shard.is_valid(*slot.cell.block(), clock_.last().ms())) ++*dropped;
+      shard.make_stub(slot.cell, Absence::doubtful);
+    }
+    // The count is the most stubs that this batch can have added.
+    trim_stubs(shard, limits::slots_per_hold_max);
+  });
+}
+
+}  // namespace geolru::crdt
