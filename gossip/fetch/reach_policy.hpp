@@ -1,10 +1,13 @@
 // gossip/fetch/reach_policy.hpp – decides whether a miss waits for another region.
 // Not thread-safe: the engine serialises all calls.
 //
-// Waiting pays only if the other region probably has the value. So the policy keeps exponentially weighted
-// moving averages of the share of misses that were found there, which background requests (probes) keep
-// current. Keys with a live stub have a separate average, because a stub shows that the value existed a
-// moment ago. "Automatic reach" in docs/internals/mechanisms.md has the rules.
+// Waiting pays only if the other region probably has the value. So the policy keeps an exponentially weighted
+// moving average of the share of misses that were found there. While callers do not wait, occasional
+// background requests (probes) keep the average current.
+//
+// Keys with a live stub and keys without any record have separate averages, because a stub shows that the
+// value existed a moment ago. Each frequent kind of key (keys with the same prefix) also has its own
+// averages. For example, futile fetches of "page:" keys then do not stop the fetches of "session:" keys.
 #pragma once
 
 #include <map>

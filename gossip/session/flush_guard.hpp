@@ -1,7 +1,9 @@
 // gossip/session/flush_guard.hpp – keeps members before protocol 11, which ignore a flush of database 0, from
 // serving flushed values. Not thread-safe: the engine serialises all calls.
 //
-// "Flushes" in docs/internals/protocol.md has the rules and their reasons.
+// While such a member is known, a clear replaces the flush. If one links later, a clear would return from it
+// and empty the other databases everywhere. So this node raises a GC horizon instead, as if it had forgotten
+// the flush. The old member must then resync, and keeps only the older values that its peer still serves.
 #pragma once
 
 #include <utility>

@@ -1,8 +1,9 @@
 // lib/load/verifications.hpp – chooses the hits whose value is checked against its source
 // (`Options::verify_share`), and judges the results. Thread-safe.
 //
-// An entry that differs once becomes a *suspect*, which a later hit checks again. Only a second difference is
-// a mismatch. "Verification" in docs/internals/mechanisms.md explains the wait in between.
+// One difference proves nothing: a writer may have just changed the source, and its erase of the key may not
+// have reached this node yet. So the entry only becomes a *suspect*. Once the watermarks show that such an
+// erase would have arrived, the entry's next hit checks it again. Only a second difference is a mismatch.
 #pragma once
 
 #include <array>

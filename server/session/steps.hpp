@@ -31,8 +31,10 @@ struct Step {
 
 /// The steps of one transaction that have several commands. Any other command is a step by itself.
 ///
-/// If a run ends a step early, the remaining commands form the next step. "Transactions and scans" in
-/// docs/internals/server.md lists the three cases.
+/// A run ends a step early in three cases, and the remaining commands then form the next step:
+///   - A script uses another key or is aborted, and so becomes a step of its own.
+///   - A row of `database_keys` is erased and written again. The rule for rows needs that erase.
+///   - The replies exceed a quarter of `max_buffer_bytes`, apart from the largest.
 class Steps {
  public:
   /// Called for each queued command, with its place in the transaction's requests.

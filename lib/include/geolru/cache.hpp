@@ -121,8 +121,9 @@ class GEOLRU_API Cache {
   /// The value then also loses to the erase of every commit that it lacks, and is not stored if that erase
   /// may be known.
   ///
-  /// A loaded value that may win over an earlier write in transit gets a short TTL. See "Backdated loads" in
-  /// docs/internals/mechanisms.md.
+  /// A loaded value must win over the writes of its key that this node knows, so it may also win over an
+  /// earlier write that is still in transit. Such a value gets a short TTL: until `Options::max_drift` after
+  /// a write that has just been made, and otherwise at most the lag of this node or of the loader's source.
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag.
   ///
@@ -163,9 +164,10 @@ class GEOLRU_API Cache {
   /// The write still overwrites the old value: the key has none then, on any node. `why` and
   /// `Stats::too_large` tell of it. If another node wrote the value, only this node lacks it.
   ///
-  /// A write waits for the network on a follower, and with `Options::confirm_writes`. It may also wait
-  /// briefly for memory; see "Bounds" in docs/reference/guarantees.md. Writes of 128 KiB or more take turns
-  /// at that. `Stats::writes_delayed` counts the waits.
+  /// A write waits for the network on a follower, and with `Options::confirm_writes`. It may wait for memory
+  /// where values pile up beyond the capacity: with more busy threads than cores, or with several values of
+  /// megabytes at once. It waits about 1 ms at most for each 16 KiB. Writes of 128 KiB or more take turns at
+  /// that. `Stats::writes_delayed` counts the waits.
   WriteToken set(std::string_view key, std::string_view value);
   WriteToken set(std::string_view key, std::string_view value, SetOptions options);
   WriteToken set(std::string_view key, std::span<const std::byte> value, SetOptions options = {});

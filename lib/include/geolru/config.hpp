@@ -91,8 +91,9 @@ struct OptionInfo {
 /// Each of option_names() has a variable, `GEOLRU_` and the name in upper case, such as `GEOLRU_TLS_CA`. Its
 /// value is read as by set_option().
 ///
-/// - `GEOLRU_URL` is read first, as by options_from_url(). The single variables override it. For a URL of
-///   another scheme, see "The URL" in docs/reference/options.md.
+/// - `GEOLRU_URL` is read first, as by options_from_url(). The single variables override it. A URL of another
+///   scheme is ignored with a warning if `defaults` has `listen` or `seeds`, or if a single variable other
+///   than a credential is set. Otherwise it is an error.
 /// - A variable that is empty or blank counts as unset. White space around a value is ignored.
 /// - `GEOLRU_SECRET` holds one secret, which may contain any character. It goes before those of
 ///   `GEOLRU_SECRETS`.
