@@ -59,9 +59,13 @@ TextFile::Fingerprint TextFile::fingerprint() const {
   struct stat found {};
   if (::stat(path.c_str(), &found) != 0) refuse(unreadable());
   if (S_ISFIFO(found.st_mode)) return {};
-  const timespec modified = found.st_mtim, changed = found.st_ctim;
-  return {found.st_dev,     found.st_ino,   found.st_size,  modified.tv_sec,
-          modified.tv_nsec, changed.tv_sec, changed.tv_nsec};
+  return {.device = found.st_dev,
+          .inode = found.st_ino,
+          .size = found.st_size,
+          .modified_s = found.st_mtim.tv_sec,
+          .modified_ns = found.st_mtim.tv_nsec,
+          .changed_s = found.st_ctim.tv_sec,
+          .changed_ns = found.st_ctim.tv_nsec};
 }
 
 void TextFile::refuse(const std::string& why) const {

@@ -1,10 +1,8 @@
 // gossip/transport/tls/text_file.hpp – reads a PEM file or the secret file that an option names. Thread-safe.
 #pragma once
 
-#include <sys/types.h>
-
+#include <cstdint>
 #include <string>
-#include <tuple>
 #include <utility>
 
 namespace geolru::gossip::transport {
@@ -21,7 +19,11 @@ struct WipedText {
 /// A file named by an option. Failures throw std::invalid_argument with the option, the path and the cause.
 struct TextFile {
   /// File metadata that changes whenever the file's content changes.
-  using Fingerprint = std::tuple<dev_t, ino_t, off_t, time_t, long, time_t, long>;
+  struct Fingerprint {
+    std::uint64_t device = 0, inode = 0;
+    std::int64_t size = 0, modified_s = 0, modified_ns = 0, changed_s = 0, changed_ns = 0;
+    friend bool operator==(const Fingerprint&, const Fingerprint&) = default;
+  };
 
   /// Returns the text with LF as its line end, without a byte-order mark, and with every line trimmed.
   [[nodiscard]] WipedText read() const;
