@@ -27,14 +27,16 @@ std::optional<ClockStep> WallTime::on_tick(SteadyMs now, WallMs system, const Pe
     reported_.reset();
   }
   const ClockStep step{ahead, fate_of(now, ahead, peers)};
-  if (step.fate != ClockStep::Fate::followed) {
-    if (now - *diverged_at_ < report_after || reported_ == step.fate) return std::nullopt;
-    reported_ = step.fate;
-    return step;
-  }
+  if (step.fate != ClockStep::Fate::followed) return report(now, step);
   step_.reset();
   diverged_at_.reset();
   move(ahead);
+  return step;
+}
+
+std::optional<ClockStep> WallTime::report(SteadyMs now, const ClockStep& step) {
+  if (now - *diverged_at_ < report_after || reported_ == step.fate) return std::nullopt;
+  reported_ = step.fate;
   return step;
 }
 

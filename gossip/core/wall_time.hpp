@@ -68,6 +68,7 @@ class WallTime {
 
   void move(Ms by) { set_offset(offset() + by); }
   [[nodiscard]] ClockStep::Fate fate_of(SteadyMs now, Ms ahead, const PeerMedian& peers);
+  [[nodiscard]] std::optional<ClockStep> report(SteadyMs now, const ClockStep& step);
 
   const Follows follows_;
   const Ms tolerance_;

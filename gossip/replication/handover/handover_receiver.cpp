@@ -161,11 +161,14 @@ bool HandoverReceiver::awaits_share(Now now) const {
         link->speaks_handover() && links_.with(origin) == link && is_live_neighbour(now, *link);
     if (is_source && !sources_[*link].has_given_share) return true;
   }
-  // Also waits for each running neighbour whose link will probably open soon.
-  return std::ranges::any_of(cluster_.membership.all(), [&](const auto& entry) {
-    return cluster_.peers.lacks_link(entry.second) && cluster_.peers.is_alive(now, entry.first) &&
-           now.steady - asking_since_.value_or(now.steady) < options_.connect_timeout;
-  });
+  return std::ranges::any_of(cluster_.membership.all(),
+                             [&](const auto& entry) { return awaits_link(now, entry.second); });
+}
+
+/// Returns true if the member is a running neighbour whose link will probably open soon.
+bool HandoverReceiver::awaits_link(Now now, const Member& member) const {
+  return cluster_.peers.lacks_link(member) && cluster_.peers.is_alive(now, member.origin) &&
+         now.steady - asking_since_.value_or(now.steady) < options_.connect_timeout;
 }
 
 }  // namespace geolru::gossip

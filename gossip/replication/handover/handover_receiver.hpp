@@ -55,6 +55,7 @@ class HandoverReceiver : Component {
                            std::optional<unsigned> band);
   [[nodiscard]] bool is_kept_copy(crdt::KeyHash hash) const;
   [[nodiscard]] bool has_room_for(crdt::KeyHash hash);
+  [[nodiscard]] bool awaits_link(Now now, const Member& member) const;
   [[nodiscard]] bool takes_share() const;
   void send_answer(Link& link);
 

@@ -88,18 +88,19 @@ std::optional<Resync::Ended> Resync::drop_some(Now now) {
                                                limits::slots_per_turn_max, &ending.dropped);
   stats_.values_dropped_by_resync += ending.dropped - before;
   if (!is_done) return std::nullopt;
-  if (ending.dropped != 0) {
-    outbox_.log(
-        now, Severity::warning, Topic::values_dropped, run_->peer.name, "dropped ", ending.dropped,
-        " values in a resync with ", Quoted{run_->peer.name}, " in ", Quoted{run_->peer.region},
-        ": that node forgot writes before this node had them, so the values may be stale. Expect more "
-        "misses. If this recurs, check the links of that node or raise its reserve_bytes");
-  }
+  if (ending.dropped != 0) log_dropped(now, ending.dropped);
   Ended ended{.with = run_->with, .promised = std::move(ending.promised)};
   last_ended_at_ = now.steady;
   store_.adopt_gc_horizons(ended.promised.gc_horizons);
   abandon();
   return ended;
+}
+
+void Resync::log_dropped(Now now, std::uint64_t values) {
+  outbox_.log(now, Severity::warning, Topic::values_dropped, run_->peer.name, "dropped ", values,
+              " values in a resync with ", Quoted{run_->peer.name}, " in ", Quoted{run_->peer.region},
+              ": that node forgot writes before this node had them, so the values may be stale. Expect more "
+              "misses. If this recurs, check the links of that node or raise its reserve_bytes");
 }
 
 void Resync::abandon() {

@@ -92,6 +92,7 @@ class Resync : Component {
   [[nodiscard]] bool is_suspended() const { return run_ && run_->with == LinkId{} && !run_->ending; }
   [[nodiscard]] Hlc settled(Now now) const;
   void keep_confirmations();
+  void log_dropped(Now now, std::uint64_t values);
 
   Replica& replica_;
   std::optional<Run> run_;
