@@ -70,8 +70,15 @@ class EvictionPolicy {
 [[nodiscard]] std::unique_ptr<EvictionPolicy> make_s3fifo(const Index& index);
 
 inline std::unique_ptr<EvictionPolicy> EvictionPolicy::make(Eviction eviction, const Index& index) {
-  if (eviction == Eviction::lru) return make_lru();
-  return eviction == Eviction::sieve ? make_sieve() : make_s3fifo(index);
+  switch (eviction) {
+    case Eviction::lru:
+      return make_lru();
+    case Eviction::sieve:
+      return make_sieve();
+    case Eviction::s3fifo:
+      return make_s3fifo(index);
+  }
+  return nullptr;
 }
 
 }  // namespace geolru::crdt
