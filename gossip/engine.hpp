@@ -12,6 +12,7 @@
 
 #include "crdt/store/store.hpp"
 #include "gossip/core/calls.hpp"
+#include "gossip/core/listing.hpp"
 #include "gossip/core/skew.hpp"
 #include "gossip/core/types.hpp"
 #include "gossip/core/wall_time.hpp"

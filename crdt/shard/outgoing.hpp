@@ -1,8 +1,6 @@
 // crdt/shard/outgoing.hpp – a record as the store hands it out, with a reference to its block.
 #pragma once
 
-#include <cstdint>
-
 #include "crdt/limits.hpp"
 #include "crdt/memory/block.hpp"
 #include "crdt/register.hpp"
@@ -18,20 +16,6 @@ struct Outgoing {
   /// Set by a drain if this node made the record by a write, and not by a load. An amendment looks like a load.
   bool is_written_here = false;
   bool is_loaded_here = false;  ///< Set by a drain if the value is the result of a load of this node.
-};
-
-/// The last use of an entry, in a form that is independent of the store's shards.
-struct SavedUse {
-  /// Orders entries by their last use; 0 is the most recent. Grows by about two with each write to the store.
-  std::uint32_t age = 0;
-  bool was_read = false;
-};
-
-/// What a snapshot stores for one key: its version, its value and its last use.
-struct SavedSlot {
-  Meta meta;
-  BlockRef block;  ///< Empty for a stub, and for an entry that is expired or invalidated.
-  SavedUse use;
 };
 
 /// Returns the record that a slot holds, in the form that merges compare.

@@ -1,11 +1,8 @@
-// gossip/core/calls.hpp – the engine's value types for atomic calls, confirmed writes and listings of keys.
+// gossip/core/calls.hpp – the value types of the engine's interface for atomic calls and confirmed writes.
 #pragma once
 
-#include <cstdint>
 #include <string>
-#include <vector>
 
-#include "crdt/store/listing.hpp"
 #include "gossip/wire/message.hpp"
 
 namespace geolru::gossip {
@@ -56,23 +53,6 @@ struct Confirmed {
   CallId id{};
   /// True if the write reached every awaited node. False if the wait timed out or left out a neighbour.
   bool is_everywhere = false;
-};
-
-/// Identifies a listing of the peers' keys.
-enum class ListingId : std::uint64_t {};
-
-/// The position at which `Cache::scan_peers` continues to list one peer's keys.
-struct PeerPosition {
-  crdt::Origin peer{};
-  std::string name;  ///< For the log.
-  std::uint64_t position = 0;
-};
-
-/// The result of one step of `Cache::scan_peers`: a page of keys from each peer.
-struct PeerPages {
-  std::vector<crdt::Listed> entries;
-  std::vector<PeerPosition> next;  ///< The peers that have more pages.
-  std::size_t left_out = 0;        ///< The number of peers that gave no page.
 };
 
 }  // namespace geolru::gossip

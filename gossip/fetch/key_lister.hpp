@@ -8,7 +8,7 @@
 #include <span>
 #include <vector>
 
-#include "gossip/core/calls.hpp"
+#include "gossip/core/listing.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {
