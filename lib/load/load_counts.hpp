@@ -1,11 +1,9 @@
-// lib/load/load_counts.hpp – counts and times loads, and counts values that do not decode. Thread-safe.
+// lib/load/load_counts.hpp – the counters of loaders, and of values that callers decode. Thread-safe.
 #pragma once
 
 #include <algorithm>
 #include <atomic>
-#include <chrono>
 #include <cstdint>
-#include <optional>
 
 #include <geolru/counters.hpp>
 
@@ -35,24 +33,6 @@ class LoadCounts {
  private:
   Counters counters_;  // Accessed atomically. Only the members of LoadCounters are above 0.
   std::atomic<std::uint64_t> revoked_hits_{0}, hits_reported_{0};
-};
-
-/// An exponentially weighted moving average of the time that loaders take. Thread-safe; of two concurrent
-/// samples, one may be lost.
-class LoadTime {
- public:
-  void add(std::chrono::microseconds took) {
-    const std::chrono::microseconds before = average().value_or(took);
-    average_us_.store((before + (took - before) / 8).count(), std::memory_order_relaxed);
-  }
-  /// Returns nullopt before the first sample.
-  [[nodiscard]] std::optional<std::chrono::microseconds> average() const {
-    const std::int64_t us = average_us_.load(std::memory_order_relaxed);
-    return us < 0 ? std::nullopt : std::optional{std::chrono::microseconds{us}};
-  }
-
- private:
-  std::atomic<std::int64_t> average_us_{-1};
 };
 
 }  // namespace geolru

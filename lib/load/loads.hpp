@@ -9,6 +9,7 @@
 #include "lib/load/flights.hpp"
 #include "lib/load/load_counts.hpp"
 #include "lib/load/refreshes.hpp"
+#include "lib/load/timing.hpp"
 
 namespace geolru {
 
