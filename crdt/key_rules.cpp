@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <span>
 
+#include "crdt/base/mix.hpp"
 #include "crdt/max_ttls.hpp"
-#include "crdt/mix.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -13,8 +13,8 @@
 #include <sstream>
 #include <thread>
 
-#include "crdt/text.hpp"
-#include "crdt/units.hpp"
+#include "crdt/base/text.hpp"
+#include "crdt/base/units.hpp"
 #include "demo/report/print.hpp"
 #include "demo/report/run_page.hpp"
 #include "demo/sim/faults/faults.hpp"

@@ -10,8 +10,8 @@
 #include <variant>
 #include <vector>
 
+#include "crdt/base/text.hpp"
 #include "crdt/store/store.hpp"
-#include "crdt/text.hpp"
 #include "fuzz/check.hpp"
 #include "fuzz/input.hpp"
 #include "fuzz/merge_model.hpp"

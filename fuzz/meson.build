@@ -1,6 +1,6 @@
 # The whole library would take minutes to compile for this one fuzzer.
 url_parser_dep = declare_dependency(include_directories : lib_inc, sources : files(
-  '../crdt/text.cpp', '../crdt/units.cpp', '../gossip/core/address.cpp', '../lib/config/misspelt_variables.cpp',
+  '../crdt/base/text.cpp', '../crdt/base/units.cpp', '../gossip/core/address.cpp', '../lib/config/misspelt_variables.cpp',
   '../lib/config/option_table.cpp', '../lib/config/url.cpp'))
 
 # Name (of NAME_fuzz.cpp and of the folder corpus/NAME) and what is fuzzed.

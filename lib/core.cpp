@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <stdexcept>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 
 namespace geolru {
 

@@ -7,10 +7,10 @@
 #include <stdexcept>
 #include <utility>
 
-#include "crdt/check.hpp"
+#include "crdt/base/check.hpp"
+#include "crdt/base/mutex.hpp"
 #include "crdt/memory/arena.hpp"
 #include "crdt/memory/thread_number.hpp"
-#include "crdt/mutex.hpp"
 #include "gossip/transport/housekeeper.hpp"
 #include "gossip/transport/open_files.hpp"
 #include "lib/load/flights.hpp"

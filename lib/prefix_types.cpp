@@ -6,8 +6,8 @@
 #include <functional>
 #include <utility>
 
-#include "crdt/mix.hpp"
-#include "crdt/text.hpp"
+#include "crdt/base/mix.hpp"
+#include "crdt/base/text.hpp"
 #include "lib/cache_impl.hpp"
 
 namespace geolru {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 
 namespace geolru {
 

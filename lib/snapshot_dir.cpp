@@ -12,7 +12,7 @@
 #include <system_error>
 #include <tuple>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 #include "gossip/core/progress.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "lib/config/setup.hpp"

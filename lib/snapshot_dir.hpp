@@ -17,7 +17,7 @@
 
 #include <geolru/options.hpp>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "gossip/snapshot/snapshot.hpp"
 #include "gossip/transport/net/socket.hpp"
 

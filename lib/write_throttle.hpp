@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
 
 namespace geolru {

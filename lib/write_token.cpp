@@ -3,7 +3,7 @@
 
 #include <geolru/cache.hpp>
 
-#include "crdt/hexadecimal.hpp"
+#include "crdt/base/hexadecimal.hpp"
 
 namespace geolru {
 namespace {

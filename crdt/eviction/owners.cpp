@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "crdt/mix.hpp"
+#include "crdt/base/mix.hpp"
 
 namespace geolru::crdt {
 namespace {

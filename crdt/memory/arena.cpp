@@ -7,11 +7,11 @@
 #include <span>
 #include <utility>
 
-#include "crdt/check.hpp"
+#include "crdt/base/check.hpp"
+#include "crdt/base/prefetch.hpp"
 #include "crdt/memory/address_limit.hpp"
 #include "crdt/memory/poison.hpp"
 #include "crdt/memory/thread_number.hpp"
-#include "crdt/prefetch.hpp"
 
 namespace geolru::crdt {
 

@@ -17,11 +17,11 @@
 #include <memory>
 #include <vector>
 
+#include "crdt/base/mutex.hpp"
 #include "crdt/memory/address_range.hpp"
 #include "crdt/memory/size_class.hpp"
 #include "crdt/memory/slab.hpp"
 #include "crdt/memory/table_pages.hpp"
-#include "crdt/mutex.hpp"
 
 namespace geolru::crdt {
 

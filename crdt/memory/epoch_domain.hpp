@@ -10,11 +10,11 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "crdt/base/mix.hpp"
 #include "crdt/memory/limbo.hpp"
 #include "crdt/memory/retired.hpp"
 #include "crdt/memory/shared_readers.hpp"
 #include "crdt/memory/thread_number.hpp"
-#include "crdt/mix.hpp"
 
 namespace geolru::crdt {
 

@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <limits>
 
+#include "crdt/base/mutex.hpp"
 #include "crdt/memory/retired.hpp"
-#include "crdt/mutex.hpp"
 
 namespace geolru::crdt {
 

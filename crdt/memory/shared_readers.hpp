@@ -8,7 +8,7 @@
 #include <atomic>
 #include <cstdint>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 
 namespace geolru::crdt {
 

@@ -7,7 +7,7 @@
 
 #include <cstddef>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 
 namespace geolru::crdt {
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "crdt/attributes.hpp"
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 
 namespace geolru::crdt {
 

@@ -6,10 +6,10 @@
 #include <optional>
 #include <utility>
 
+#include "crdt/base/scratch.hpp"
 #include "crdt/eviction/hand.hpp"
 #include "crdt/eviction/pool.hpp"
 #include "crdt/limits.hpp"
-#include "crdt/scratch.hpp"
 
 namespace geolru::crdt {
 

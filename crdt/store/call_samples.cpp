@@ -4,7 +4,7 @@
 #include <cstring>
 #include <utility>
 
-#include "crdt/flatten.hpp"
+#include "crdt/base/flatten.hpp"
 #include "crdt/memory/address_range.hpp"
 
 namespace geolru::crdt {

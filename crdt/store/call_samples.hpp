@@ -13,8 +13,8 @@
 #include <optional>
 #include <string_view>
 
+#include "crdt/base/mix.hpp"
 #include "crdt/memory/block.hpp"
-#include "crdt/mix.hpp"
 #include "crdt/register.hpp"
 
 namespace geolru::crdt {

@@ -1,6 +1,6 @@
 #include "crdt/store/caller_store.hpp"
 
-#include "crdt/flatten.hpp"
+#include "crdt/base/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
 #include "crdt/store/store_read.hpp"
 

@@ -1,7 +1,7 @@
 // crdt/store/engine_store.cpp – merges single records from peers, and gives single records to peers.
 #include "crdt/store/engine_store.hpp"
 
-#include "crdt/flatten.hpp"
+#include "crdt/base/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {

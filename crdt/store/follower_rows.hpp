@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "crdt/register.hpp"
 
 namespace geolru::crdt {

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "crdt/mix.hpp"
+#include "crdt/base/mix.hpp"
 #include "crdt/store/operation.hpp"
 #include "crdt/store/store_hold.hpp"
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <bit>
 
-#include "crdt/flatten.hpp"
+#include "crdt/base/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
 #include "crdt/store/store_read.hpp"
 

@@ -2,7 +2,7 @@
 // them for the links.
 #include <utility>
 
-#include "crdt/flatten.hpp"
+#include "crdt/base/flatten.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <span>
 
-#include "crdt/scratch.hpp"
+#include "crdt/base/scratch.hpp"
 #include "crdt/stubs/stub.hpp"
 
 namespace geolru::crdt {

@@ -1,6 +1,6 @@
 #include "crdt/table/index.hpp"
 
-#include "crdt/check.hpp"
+#include "crdt/base/check.hpp"
 #include "crdt/memory/address_limit.hpp"
 #include "crdt/memory/address_range.hpp"
 

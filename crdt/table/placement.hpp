@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "crdt/mix.hpp"
+#include "crdt/base/mix.hpp"
 #include "crdt/stamp.hpp"
 
 namespace geolru::crdt {

@@ -4,7 +4,7 @@
 #include <map>
 #include <stdexcept>
 
-#include "crdt/units.hpp"
+#include "crdt/base/units.hpp"
 #include "demo/node/node.hpp"
 #include "geolru/config.hpp"
 

@@ -5,8 +5,8 @@
 #include <stdexcept>
 #include <thread>
 
-#include "crdt/text.hpp"
-#include "crdt/units.hpp"
+#include "crdt/base/text.hpp"
+#include "crdt/base/units.hpp"
 #include "demo/node/node.hpp"
 #include "geolru/config.hpp"
 

@@ -7,7 +7,7 @@
 #include <map>
 #include <stdexcept>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 #include "lib/config/option_table.hpp"
 
 namespace geolru::demo {

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <utility>
 
-#include "crdt/units.hpp"
+#include "crdt/base/units.hpp"
 #include "demo/page/pages.hpp"
 
 namespace geolru::demo {

@@ -4,7 +4,7 @@
 #include <span>
 #include <utility>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 #include "gossip/cluster/ownership.hpp"
 #include "gossip/core/address.hpp"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 
 namespace geolru::gossip {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "crdt/mix.hpp"
+#include "crdt/base/mix.hpp"
 #include "crdt/register.hpp"
 
 namespace geolru::gossip {

@@ -6,7 +6,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "crdt/hexadecimal.hpp"
+#include "crdt/base/hexadecimal.hpp"
 
 namespace geolru::gossip {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "crdt/mix.hpp"
+#include "crdt/base/mix.hpp"
 
 namespace geolru::gossip {
 

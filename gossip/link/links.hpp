@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "crdt/check.hpp"
+#include "crdt/base/check.hpp"
 #include "gossip/link/link.hpp"
 
 namespace geolru::gossip {

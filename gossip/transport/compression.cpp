@@ -8,7 +8,7 @@
 #include <new>
 #include <utility>
 
-#include "crdt/check.hpp"
+#include "crdt/base/check.hpp"
 #include "gossip/transport/bounds.hpp"
 
 namespace geolru::gossip::transport {

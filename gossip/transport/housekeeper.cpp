@@ -6,7 +6,7 @@
 #include <thread>
 #include <utility>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "gossip/transport/bounds.hpp"
 #include "gossip/transport/signals.hpp"
 

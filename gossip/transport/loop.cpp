@@ -4,7 +4,7 @@
 #include <thread>
 #include <utility>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "gossip/transport/driver/driver.hpp"
 #include "gossip/transport/driver/local_driver.hpp"
 #include "gossip/transport/signals.hpp"

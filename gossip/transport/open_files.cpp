@@ -17,7 +17,7 @@
 #include <system_error>
 #include <vector>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 
 namespace geolru::gossip::transport {
 

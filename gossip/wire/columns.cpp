@@ -2,7 +2,7 @@
 
 #include <cstring>
 
-#include "crdt/check.hpp"
+#include "crdt/base/check.hpp"
 #include "gossip/wire/bounds.hpp"
 
 namespace geolru::gossip {

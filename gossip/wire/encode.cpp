@@ -11,7 +11,7 @@
 #include <capnp/serialize-packed.h>
 #include <kj/io.h>
 
-#include "crdt/check.hpp"
+#include "crdt/base/check.hpp"
 #include "gossip/wire/bounds.hpp"
 #include "gossip/wire/codec.hpp"
 #include "gossip/wire/columns.hpp"

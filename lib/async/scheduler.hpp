@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "lib/async/wakeup.hpp"
 #include "lib/forking.hpp"
 

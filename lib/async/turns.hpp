@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <list>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "lib/async/wakeup.hpp"
 
 namespace geolru {

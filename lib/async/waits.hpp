@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "lib/async/wakeup.hpp"
 
 namespace geolru {

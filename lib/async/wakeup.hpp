@@ -12,7 +12,7 @@
 #include <optional>
 #include <thread>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "gossip/transport/port.hpp"
 

@@ -3,7 +3,7 @@
 
 #include <geolru/metrics.hpp>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 #include "lib/c/report.hpp"
 
 namespace geolru::c_api {

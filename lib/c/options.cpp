@@ -7,7 +7,7 @@
 #include <geolru/config.hpp>
 #include <geolru/testing.hpp>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 #include "lib/c/handles.hpp"
 #include "lib/config/option_table.hpp"
 

@@ -2,7 +2,7 @@
 #include <chrono>
 #include <utility>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 #include "lib/c/handles.hpp"
 
 namespace geolru::c_api {

@@ -9,8 +9,8 @@
 
 #include <geolru/config.hpp>
 
+#include "crdt/base/text.hpp"
 #include "crdt/limits.hpp"
-#include "crdt/text.hpp"
 #include "lib/config/option_table.hpp"
 #include "lib/config/ranges.hpp"
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 #include "lib/config/option_table.hpp"
 
 namespace geolru {

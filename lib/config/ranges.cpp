@@ -3,9 +3,9 @@
 #include <stdexcept>
 #include <utility>
 
+#include "crdt/base/text.hpp"
 #include "crdt/limits.hpp"
 #include "crdt/store/store.hpp"
-#include "crdt/text.hpp"
 #include "gossip/transport/compression.hpp"
 #include "lib/config/entry_policy.hpp"
 #include "lib/config/option_table.hpp"

@@ -7,7 +7,7 @@
 
 #include <geolru/config.hpp>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 #include "gossip/core/address.hpp"
 #include "lib/config/option_table.hpp"
 

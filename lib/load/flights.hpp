@@ -21,7 +21,7 @@
 
 #include <geolru/value.hpp>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
 #include "lib/async/wakeup.hpp"
 #include "lib/load/miss.hpp"

@@ -7,7 +7,7 @@
 #include <optional>
 #include <unordered_map>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
 #include "gossip/transport/port.hpp"
 #include "lib/forking.hpp"

@@ -12,7 +12,7 @@
 #include <optional>
 #include <string_view>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
 #include "gossip/transport/port.hpp"
 

@@ -10,8 +10,8 @@
 
 #include <geolru/version.hpp>
 
-#include "crdt/hexadecimal.hpp"
-#include "crdt/text.hpp"
+#include "crdt/base/hexadecimal.hpp"
+#include "crdt/base/text.hpp"
 #include "lib/inspect.hpp"
 #include "lib/observe/metric_table.hpp"
 

@@ -3,7 +3,7 @@
 
 #include <geolru/cache.hpp>
 
-#include "crdt/hexadecimal.hpp"
+#include "crdt/base/hexadecimal.hpp"
 #include "lib/cache_impl.hpp"
 
 namespace geolru {

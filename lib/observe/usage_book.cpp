@@ -5,7 +5,7 @@
 #include <span>
 #include <utility>
 
-#include "crdt/hexadecimal.hpp"
+#include "crdt/base/hexadecimal.hpp"
 #include "gossip/core/key_kind.hpp"
 
 namespace geolru {

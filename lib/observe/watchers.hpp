@@ -16,7 +16,7 @@
 
 #include <geolru/watch.hpp>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "lib/forking.hpp"

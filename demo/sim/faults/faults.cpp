@@ -6,8 +6,8 @@
 #include <stdexcept>
 #include <type_traits>
 
-#include "crdt/text.hpp"
-#include "crdt/units.hpp"
+#include "crdt/base/text.hpp"
+#include "crdt/base/units.hpp"
 
 namespace geolru::sim {
 

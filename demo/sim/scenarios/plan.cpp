@@ -8,7 +8,7 @@
 
 #include <geolru/options.hpp>
 
-#include "crdt/units.hpp"
+#include "crdt/base/units.hpp"
 #include "demo/sim/checkers/checker.hpp"
 #include "demo/sim/scenarios/meter.hpp"
 #include "demo/sim/world/regions.hpp"

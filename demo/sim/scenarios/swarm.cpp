@@ -12,7 +12,7 @@
 #include <sstream>
 #include <stdexcept>
 
-#include "crdt/units.hpp"
+#include "crdt/base/units.hpp"
 #include "demo/sim/scenarios/calls.hpp"
 #include "demo/sim/scenarios/cluster.hpp"
 #include "demo/sim/scenarios/drain.hpp"

@@ -11,8 +11,8 @@
 #include <system_error>
 #include <unordered_map>
 
-#include "crdt/text.hpp"
-#include "crdt/units.hpp"
+#include "crdt/base/text.hpp"
+#include "crdt/base/units.hpp"
 #include "demo/sim/users/decompress.hpp"
 
 namespace geolru::sim {

@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "crdt/mix.hpp"
+#include "crdt/base/mix.hpp"
 
 namespace geolru::sim {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 #include "gossip/liveness/silence.hpp"
 
 namespace geolru::gossip {

@@ -8,7 +8,7 @@
 
 #include <set>
 
-#include "crdt/mix.hpp"
+#include "crdt/base/mix.hpp"
 #include "gossip/link/context.hpp"
 
 namespace geolru::gossip {

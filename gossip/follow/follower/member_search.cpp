@@ -4,7 +4,7 @@
 #include <bit>
 #include <tuple>
 
-#include "crdt/mix.hpp"
+#include "crdt/base/mix.hpp"
 #include "gossip/core/address.hpp"
 
 namespace geolru::gossip {

@@ -1,6 +1,6 @@
 #include "gossip/follow/member/serving.hpp"
 
-#include "crdt/mix.hpp"
+#include "crdt/base/mix.hpp"
 
 namespace geolru::gossip {
 namespace {

@@ -13,7 +13,7 @@
 #include <variant>
 #include <vector>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "gossip/transport/callbacks.hpp"
 #include "gossip/transport/driver/log_thread.hpp"
 #include "gossip/transport/driver/shared_port.hpp"

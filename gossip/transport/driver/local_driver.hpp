@@ -6,7 +6,7 @@
 #include <functional>
 #include <optional>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "gossip/transport/driver/log_thread.hpp"
 #include "gossip/transport/driver/upkeep.hpp"
 #include "gossip/transport/housekeeper.hpp"

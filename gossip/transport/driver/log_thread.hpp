@@ -9,7 +9,7 @@
 #include <string_view>
 #include <thread>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "gossip/core/log_book.hpp"
 
 namespace geolru::gossip::transport {

@@ -5,7 +5,7 @@
 #include <system_error>
 #include <thread>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "gossip/core/address.hpp"
 #include "gossip/transport/bounds.hpp"
 #include "gossip/transport/net/siblings.hpp"

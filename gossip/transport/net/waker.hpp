@@ -4,7 +4,7 @@
 
 #include <atomic>
 
-#include "crdt/mutex.hpp"
+#include "crdt/base/mutex.hpp"
 #include "gossip/transport/net/handle.hpp"
 #include "gossip/transport/signals.hpp"
 

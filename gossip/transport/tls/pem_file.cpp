@@ -6,7 +6,7 @@
 #include <new>
 #include <string_view>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 
 namespace geolru::gossip::transport {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "crdt/base/text.hpp"
 #include "crdt/limits.hpp"
-#include "crdt/text.hpp"
 
 namespace geolru::gossip::transport {
 

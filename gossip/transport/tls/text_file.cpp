@@ -10,8 +10,8 @@
 #include <stdexcept>
 #include <system_error>
 
+#include "crdt/base/text.hpp"
 #include "crdt/limits.hpp"
-#include "crdt/text.hpp"
 
 namespace geolru::gossip::transport {
 

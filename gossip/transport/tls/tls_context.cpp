@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <stdexcept>
 
-#include "crdt/hexadecimal.hpp"
+#include "crdt/base/hexadecimal.hpp"
 #include "gossip/transport/bounds.hpp"
 #include "gossip/transport/tls/secrets.hpp"
 

@@ -1,4 +1,4 @@
-#include "crdt/units.hpp"
+#include "crdt/base/units.hpp"
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,7 @@
 #include <stdexcept>
 #include <string>
 
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 
 namespace geolru::text {
 namespace {

@@ -1,4 +1,4 @@
-// crdt/mix.hpp – spreads bits. A pure function.
+// crdt/base/mix.hpp – spreads bits. A pure function.
 #pragma once
 
 #include <cstdint>

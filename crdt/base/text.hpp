@@ -1,4 +1,5 @@
-// crdt/text.hpp – helpers for text that people typed or editors saved. Pure functions that ignore the locale.
+// crdt/base/text.hpp – helpers for text that people typed or editors saved. Pure functions that ignore the
+// locale.
 #pragma once
 
 #include <string>

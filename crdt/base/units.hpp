@@ -1,5 +1,5 @@
-// crdt/units.hpp – the one parser for counts, sizes and durations, shared by the library and the tools. Pure
-// functions.
+// crdt/base/units.hpp – the one parser for counts, sizes and durations, shared by the library and the tools.
+// Pure functions.
 //
 // A number is decimal, also with leading zeros, and may have a fraction, an exponent and `_` or `'` between
 // its digits. After "0x" it is hexadecimal. It is never negative. Units ignore case, and white space may

@@ -1,5 +1,5 @@
-// crdt/mutex.hpp – locks, as clang's thread-safety analysis sees them: a member names the lock that guards
-// it, a function the lock that its caller holds. Other compilers see nothing. Thread-safe.
+// crdt/base/mutex.hpp – locks, as clang's thread-safety analysis sees them: a member names the lock that
+// guards it, a function the lock that its caller holds. Other compilers see nothing. Thread-safe.
 #pragma once
 
 #include <atomic>

@@ -1,4 +1,4 @@
-// crdt/prefetch.hpp – asks the processor for memory before it is needed. Thread-safe.
+// crdt/base/prefetch.hpp – asks the processor for memory before it is needed. Thread-safe.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// crdt/hexadecimal.hpp – numbers as text. Thread-safe.
+// crdt/base/hexadecimal.hpp – numbers as text. Thread-safe.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// crdt/check.hpp – GEOLRU_CHECK(claim): an invariant that is cheap enough to be checked in release, too.
+// crdt/base/check.hpp – GEOLRU_CHECK(claim): an invariant that is cheap enough to be checked in release, too.
 // Where it does not hold memory is not what it should be: the process says what, and ends. Thread-safe.
 #pragma once
 

@@ -1,10 +1,10 @@
-#include "crdt/text.hpp"
+#include "crdt/base/text.hpp"
 
 #include <algorithm>
 #include <array>
 #include <cstdint>
 
-#include "crdt/hexadecimal.hpp"
+#include "crdt/base/hexadecimal.hpp"
 
 namespace geolru::text {
 namespace {

@@ -1,4 +1,4 @@
-// crdt/scratch.hpp – an array on the stack whose elements are written before they are read. Unlike
+// crdt/base/scratch.hpp – an array on the stack whose elements are written before they are read. Unlike
 // std::array, it does not run their default initialisers, which would cost more than using a few. One thread.
 #pragma once
 
