@@ -1,5 +1,6 @@
 // crdt/base/scratch.hpp – an array on the stack whose elements are written before they are read. Unlike
-// std::array, it does not run their default initialisers, which would cost more than using a few. One thread.
+// std::array, it does not run their default initialisers, which would cost more than using a few of them.
+// Used by one thread at a time.
 #pragma once
 
 #include <cstddef>

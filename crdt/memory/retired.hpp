@@ -12,7 +12,8 @@ namespace geolru::crdt {
 enum class Kind : std::uint8_t { block, table };
 inline constexpr std::size_t kind_count = 2;
 
-/// The first member of every type that can be retired. Remaining readers of a retired object never read it.
+/// The first member of every type that can be retired. Readers that may still look at a retired object never
+/// read this member.
 class alignas(8) Retired {
  public:
   /// The object that was retired before this one; null if there is none.

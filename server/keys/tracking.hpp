@@ -35,7 +35,8 @@ class Tracking {
   [[nodiscard]] std::size_t client_count() const { return clients_.size(); }
   [[nodiscard]] std::size_t read_count() const { return reads_.size(); }
 
-  /// Starts or continues tracking. A client with `prefixes` is told of every key that has one of them.
+  /// Starts or continues tracking. A client with `prefixes` is told of every key that begins with one of
+  /// them.
   void enable(ClientId client, std::vector<std::string> prefixes);
   void disable(ClientId client);
   [[nodiscard]] std::vector<std::string> prefixes_of(ClientId client) const {
