@@ -356,7 +356,7 @@ class Siege {
     CHECK(stats.bytes <= capacity_bytes);
     CHECK((victim_.store->clock().last() <= Hlc::end_of(wires_.wall(victim_) + Ms{1'000})));
     std::size_t unsent = 0;
-    for (const Engine::LinkView& link : victim_.engine->links()) {
+    for (const LinkView& link : victim_.member().links()) {
       CHECK(link.unsent <= limits::link_unsent_bytes_max);
       unsent += link.unsent;
     }

@@ -9,6 +9,7 @@
 #include "fuzz/check.hpp"
 #include "fuzz/input.hpp"
 #include "gossip/engine.hpp"
+#include "gossip/member_engine.hpp"
 #include "gossip/snapshot/blocks.hpp"
 
 namespace {
@@ -119,7 +120,7 @@ void restart(crdt::Store& store, SavedState state, Now now) {
   for (const char* key : {"a", "b", "c", "d"}) static_cast<void>(store.explain(key, now.wall));
   store.set("a", "new", 1h, now.wall);
   CHECK(store.check().empty());
-  const std::string file = save(store, engine.save(now), now.wall);
+  const std::string file = save(store, as_member(engine).save(now), now.wall);
   crdt::Store next{store.options(), Origin{11}};
   static_cast<void>(snapshot::read(next, cluster, {}, now.wall, source_of(file)));
   const crdt::BlockRef newest = next.get("a", now.wall);

@@ -48,9 +48,6 @@ class FollowerEngine final : public Engine, Component {
   void fetch(Now now, std::span<const FetchRequest> requests) override {
     for (const FetchRequest& request : requests) following_.fetch(now, request);
   }
-  void delegate(Now now, const CallRequest& request, const Errand& errand) override {
-    following_.call(now, request, errand);
-  }
   std::optional<Decision> decide(Now now, const CallRequest& request) override {
     delegate(now, request, errand::Decide{});
     return std::nullopt;
@@ -72,15 +69,37 @@ class FollowerEngine final : public Engine, Component {
   }
   Health health(Now now) const override { return following_.health(now); }
   bool is_ready(Now) const override { return following_.is_ready(); }
+  NodeStatus status(Now) const override {
+    return {.member_clock = following_.copies().clock_offset(), .host_region = following_.host_region()};
+  }
+  Gauges gauges() const override { return {}; }
   std::uint64_t acknowledgements() const override { return following_.updates(); }
-  std::optional<Ms> member_clock() const override { return following_.copies().clock_offset(); }
-  std::string_view host_region() const override { return following_.host_region(); }
   std::string_view check() const override { return store_.check(); }
+
+  // A follower dials its links itself, and neither limits, compresses nor lists them.
   bool established(LinkId) const override { return true; }
+  bool is_compressed(LinkId) const override { return false; }
+  void bound_to(LinkId, const Address&) override {}
+  void sends_by(LinkId, const std::string&) override {}
+  void sent(Now, LinkId, std::size_t) override {}
+  // A follower takes its time from its member, so a step of the system clock does not concern it.
+  PeerMedian peers_clock(Now) const override { return {}; }
+  void clock_stepped(Now, const ClockStep&) override {}
+
+  /// Has the member run an errand, such as a set or a load. One Decision output follows, except for
+  /// errand::Loaded.
+  void delegate(Now now, const CallRequest& request, const Errand& errand) {
+    following_.call(now, request, errand);
+  }
 
  private:
   Following following_;
   const WallMs began_;
 };
+
+/// Throws std::bad_cast if `engine` is a member's.
+[[nodiscard]] inline FollowerEngine& as_follower(Engine& engine) {
+  return dynamic_cast<FollowerEngine&>(engine);
+}
 
 }  // namespace geolru::gossip

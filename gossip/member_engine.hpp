@@ -18,6 +18,8 @@ class MemberEngine final : public Engine, Component {
  public:
   MemberEngine(EngineOptions options, crdt::Store& store, Now now);
 
+  // -- The interface of Engine -----------------------------------------------------------------------
+
   void resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
                 const std::string& problem) override {
     sessions_.on_resolved(now, name, addresses, problem);
@@ -31,8 +33,6 @@ class MemberEngine final : public Engine, Component {
   void sends_by(LinkId link, const std::string& congestion) override {
     if (Link* found = links_.find(link)) found->session.set_congestion(congestion);
   }
-  void lacks_descriptors(bool lacks) override { followers_.set_lacks_descriptors(lacks); }
-  LinkId accepted(Now now, const Address& remote) override { return sessions_.on_accepted(now, remote); }
   void disconnected(Now now, LinkId link, const std::string& reason) override;
   void refused_credentials(LinkId link) override {
     if (Link* found = links_.find(link)) found->session.on_credentials_refused();
@@ -43,17 +43,9 @@ class MemberEngine final : public Engine, Component {
   void sent(Now now, LinkId link, std::size_t bytes) override;
   void wake(Now now) override;
   void clock_stepped(Now now, const ClockStep& step) override { incarnation_.on_clock_step(now, step); }
-  bool may_flush(Now now) override { return flush_guard_.may_flush(now); }
-  std::uint64_t changes_found() const override { return replication_.sender.changes_found(); }
   SteadyMs deadline() const override;
 
   void fetch(Now now, std::span<const FetchRequest> requests) override { fetcher_.fetch(now, requests); }
-  bool is_chasing(Now now, crdt::KeyHash hash) const override { return fetcher_.is_chasing(now, hash); }
-  bool knows_absent(Now now, crdt::KeyHash hash) override {
-    return fetcher_.locate(now, hash) == Whereabouts::absent;
-  }
-  void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) override;
-  void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result) override;
   std::optional<Decision> decide(Now now, const CallRequest& request) override {
     return deciding_.decide(now, request);
   }
@@ -61,44 +53,78 @@ class MemberEngine final : public Engine, Component {
     return deciding_.wait(now, id, wait);
   }
   bool is_waiting(CallId id) const override { return deciding_.waiters().contains(id); }
-  ListingId begin_listing(Now now, std::span<const PeerPosition> peers, std::size_t count,
-                          std::string_view prefix) override {
-    return key_lister_.begin(now, peers, count, prefix);
-  }
-  std::optional<PeerPages> poll_listing(Now now, ListingId id) override { return key_lister_.poll(now, id); }
-  void cancel_listing(ListingId id) override { key_lister_.cancel(id); }
-  void drain(Now now) override { replication_.handover_sender.drain(now); }
   bool is_drained() const override { return replication_.handover_sender.is_drained(); }
   void leave(Now now, Ms timeout) override;
   bool gone() const override { return cluster_.lifecycle.is_closing() && links_.empty(); }
-  SavedState save(Now now) override;
-  void cut(Now now, const std::set<std::string>& regions) override;
 
   std::vector<MemberView> members(Now now) const override;
   Health health(Now now) const override;
   bool is_ready(Now now) const override { return cluster_.lifecycle.is_ready(now); }
-  bool is_joining(Now now) const override { return cluster_.lifecycle.is_joining(now); }
-  bool is_behind(Now now) const override { return cluster_.stalls.is_behind(now); }
-  Hlc withheld_up_to() const override { return replication_.restoration.withheld_up_to(); }
-  Acknowledged acknowledged(const Stamp& write) const override {
-    return deciding_.waiters().acknowledged(write);
-  }
+  NodeStatus status(Now now) const override;
+  Gauges gauges() const override;
   std::uint64_t acknowledgements() const override;
-  std::vector<Origin> owners() const override;
-  bool decides(crdt::KeyHash hash) const override { return deciding_.decides(hash); }
-  Ms clock_offset() const override { return cluster_.clock_watch.peers().middle(); }
-  std::size_t followers() const override { return followers_.attached(); }
-  Ms cut_tolerance() const override { return reserve_watch_.cut_tolerance(); }
   PeerMedian peers_clock(Now now) const override { return cluster_.clock_watch.peers(now); }
-  std::size_t clocks_apart() const override { return cluster_.clock_watch.clocks_apart(); }
-  bool clock_is_wrong() const override { return cluster_.clock_watch.is_wrong(); }
-  std::vector<LinkView> links() const override;
-  std::optional<Refusal> refusal(crdt::KeyHash hash) const override {
-    return replication_.receiver.refusal_of(hash);
-  }
   std::string_view check() const override;
   bool established(LinkId link) const override;
   bool is_compressed(LinkId link) const override;
+
+  // -- Inputs and requests that only a member has ----------------------------------------------------
+
+  /// Reports whether the process is short of file descriptors. While it is, no new follower is admitted.
+  void lacks_descriptors(bool lacks) { followers_.set_lacks_descriptors(lacks); }
+  /// Registers an inbound connection and returns its id. At the connection limit, disconnects it at once. If
+  /// too many handshakes are pending, closes the oldest one from the host with the most pending handshakes.
+  [[nodiscard]] LinkId accepted(Now now, const Address& remote) { return sessions_.on_accepted(now, remote); }
+  /// Returns true if all known members apply a flush of database 0. Otherwise logs why a clear replaces it.
+  [[nodiscard]] bool may_flush(Now now) { return flush_guard_.may_flush(now); }
+  /// Returns true while this node fetches a large value whose key is overwritten faster than the value can be
+  /// transferred. Such a fetch does not time out while chunks keep arriving. The outdated value is never
+  /// stored, so giving up would waste the transfer, and the next reader would have to start again.
+  [[nodiscard]] bool is_chasing(Now now, crdt::KeyHash hash) const { return fetcher_.is_chasing(now, hash); }
+  /// Returns true if a fetch with `expects_confirmed` would end at once, because the key is known to be absent.
+  [[nodiscard]] bool knows_absent(Now now, crdt::KeyHash hash) {
+    return fetcher_.locate(now, hash) == Whereabouts::absent;
+  }
+  /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
+  /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`. With
+  /// `reports_taken`, an earlier Claimed output tells if the caller would wait for another node's loader.
+  void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken = false);
+  /// Ends the claim() call `id`. If it was granted the lease, releases the lease and passes `result` to the
+  /// callers that wait for the key. If it has no answer yet, cancels it. Otherwise does nothing.
+  /// The caller must offer a loaded value to the store first.
+  void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
+  /// Asks each peer for a page of its keys. The caller then polls, at least twice a second, until it gets the
+  /// result or cancels.
+  [[nodiscard]] ListingId begin_listing(Now now, std::span<const PeerPosition> peers, std::size_t count,
+                                        std::string_view prefix) {
+    return key_lister_.begin(now, peers, count, prefix);
+  }
+  [[nodiscard]] std::optional<PeerPages> poll_listing(Now now, ListingId id) {
+    return key_lister_.poll(now, id);
+  }
+  void cancel_listing(ListingId id) { key_lister_.cancel(id); }
+  /// Gives up this node's share of the region's keys for good, and begins to hand the values to their new
+  /// owners. is_drained() tells when that is done.
+  void drain(Now now) { replication_.handover_sender.drain(now); }
+  /// Closes this node's origin, and returns the state for a snapshot. No input or write may follow.
+  [[nodiscard]] SavedState save(Now now);
+  /// Treats `regions` as unreachable, for demos and tests. An empty set heals the partition.
+  void cut(Now now, const std::set<std::string>& regions);
+
+  // -- Queries that only a member answers ------------------------------------------------------------
+
+  [[nodiscard]] Acknowledged acknowledged(const Stamp& write) const {
+    return deciding_.waiters().acknowledged(write);
+  }
+  /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
+  [[nodiscard]] std::vector<Origin> owners() const;
+  /// Returns true if this node executes the key's atomic calls now.
+  [[nodiscard]] bool decides(crdt::KeyHash hash) const { return deciding_.decides(hash); }
+  [[nodiscard]] std::vector<LinkView> links() const;
+  /// Returns the key's last write that this node refused as too far in the future, if it still remembers one.
+  [[nodiscard]] std::optional<Refusal> refusal(crdt::KeyHash hash) const {
+    return replication_.receiver.refusal_of(hash);
+  }
 
  private:
   struct Dispatch;
@@ -133,5 +159,8 @@ class MemberEngine final : public Engine, Component {
   SteadyMs leave_by_{};
   bool has_logged_dropped_save_ = false;
 };
+
+/// Throws std::bad_cast if `engine` is a follower's.
+[[nodiscard]] inline MemberEngine& as_member(Engine& engine) { return dynamic_cast<MemberEngine&>(engine); }
 
 }  // namespace geolru::gossip

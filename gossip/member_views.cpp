@@ -40,13 +40,28 @@ std::vector<MemberView> MemberEngine::members(Now now) const {
 Health MemberEngine::health(Now now) const {
   Health health = sessions_.health().report(now);
   followers_.add_to(health, now);
-  health.joining = is_joining(now);
+  health.joining = cluster_.lifecycle.is_joining(now);
   health.warm = sessions_.is_warm(now);
   replication_.restoration.add_to(health, now);
   deciding_.add_to(health, now);
   reserve_watch_.add_to(health);
   distance_watch_.add_to(health);
   return health;
+}
+
+NodeStatus MemberEngine::status(Now now) const {
+  return {.is_joining = cluster_.lifecycle.is_joining(now),
+          .is_behind = cluster_.stalls.is_behind(now),
+          .changes_found = replication_.sender.changes_found()};
+}
+
+Gauges MemberEngine::gauges() const {
+  return {.clock_offset = cluster_.clock_watch.peers().middle(),
+          .clock_is_wrong = cluster_.clock_watch.is_wrong(),
+          .clocks_apart = cluster_.clock_watch.clocks_apart(),
+          .followers = followers_.attached(),
+          .cut_tolerance = reserve_watch_.cut_tolerance(),
+          .withheld_up_to = replication_.restoration.withheld_up_to()};
 }
 
 std::uint64_t MemberEngine::acknowledgements() const {
@@ -62,7 +77,7 @@ std::vector<Origin> MemberEngine::owners() const {
   return origins;
 }
 
-std::vector<Engine::LinkView> MemberEngine::links() const {
+std::vector<LinkView> MemberEngine::links() const {
   std::vector<LinkView> views;
   for (const Link& link : links_) {
     views.push_back({.id = link.id,

@@ -67,10 +67,7 @@ void Cache::Impl::save_snapshot() {
   snapshot_dir.save(
       store, clock.now(),
       [this] {
-        std::optional<gossip::SavedState> state;
-        loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
-          if (!engine.clock_is_wrong()) state = engine.save(now);
-        });
+        std::optional<gossip::SavedState> state = role().save();
         if (!state) throw std::runtime_error{"this node's clock is wrong, so its stamps cannot be trusted"};
         return *std::move(state);
       },

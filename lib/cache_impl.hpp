@@ -96,9 +96,10 @@ struct GEOLRU_HIDDEN Cache::Impl final : Core {
   void write_async(const gossip::CallRequest& request, const gossip::Errand& errand, WriteCallback done);
 
   void keep_up();
-  /// Waits until the predicate `holds` is true. Returns false after `timeout`, or when the cache is closed.
-  [[nodiscard, gnu::visibility("hidden")]] bool wait_for_engine(
-      const std::function<bool(gossip::Engine&, gossip::Now)>& holds, crdt::Ms timeout);
+  /// Waits until `holds`, which asks the engine, returns true. Returns false after `timeout`, or when the
+  /// cache is closed.
+  [[nodiscard, gnu::visibility("hidden")]] bool wait_for_engine(const std::function<bool()>& holds,
+                                                                crdt::Ms timeout);
   void note_progress();
   void close();
   [[nodiscard]] gossip::LoopOptions with_callbacks(gossip::LoopOptions options);

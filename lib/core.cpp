@@ -17,9 +17,9 @@ void refuse_size(const char* what, std::size_t bytes, std::size_t most) {
 }
 
 Core::Core(const Options& options, const crdt::StoreOptions& store_options, crdt::Origin origin,
-           gossip::Port& its_port, std::uint64_t seed)
+           gossip::Ports& ports, std::uint64_t seed)
     : store{store_options, origin},
-      port{its_port},
+      port{ports},
       policy{options, store, seed,
              [this](crdt::Ms ttl) { loads.note_ttl_cut(ttl, store.options().max_ttl); }},
       region{options.region},
@@ -33,7 +33,8 @@ Core::Core(const Options& options, const crdt::StoreOptions& store_options, crdt
       // A follower's member times out first.
       fetch_timeout{options.follow ? 2 * crdt::limits::fetch_timeout_max : peers_timeout},
       loads{options, store, port, policy, closed_},
-      follower_{options.follow ? make_follower_role(*this) : nullptr},
+      member_{options.follow ? make_closed_follower_role(*this) : make_member_role(*this, ports)},
+      follower_{options.follow ? make_follower_role(*this, ports) : nullptr},
       role_{follower_ ? follower_.get() : member_.get()} {}
 
 void Core::answer(const gossip::Output& output) {
@@ -71,8 +72,7 @@ gossip::FetchRequest Core::fetch_request(const Miss& miss, bool will_load) {
 }
 
 bool Core::knows_absent(const Miss& miss) {
-  if (!expects_confirmed(miss) || role().has_member()) return false;
-  return ask_engine(&gossip::Engine::knows_absent, store.hash(miss.key));
+  return expects_confirmed(miss) && role().knows_absent(store.hash(miss.key));
 }
 
 gossip::CallRequest Core::set_request(std::string_view key, std::string_view value,

@@ -40,9 +40,9 @@ inline void check_value(std::string_view value) {
 
 class Core {
  public:
-  /// `options` must be valid. `its_port` need not be constructed yet. `seed` starts the jitter of TTLs.
+  /// `options` must be valid. `ports` need not be constructed yet. `seed` starts the jitter of TTLs.
   Core(const Options& options, const crdt::StoreOptions& store_options, crdt::Origin origin,
-       gossip::Port& its_port, std::uint64_t seed);
+       gossip::Ports& ports, std::uint64_t seed);
   virtual ~Core() = default;
   Core(Core&&) = delete;
 
@@ -138,7 +138,7 @@ class Core {
 
  private:
   alignas(64) std::atomic<bool> closed_{false};
-  const std::unique_ptr<Role> member_ = make_member_role(*this), follower_;
+  const std::unique_ptr<Role> member_, follower_;
   std::atomic<Role*> role_;
 };
 

@@ -26,8 +26,7 @@ void Cache::Impl::note_progress() {
   progressed.notify_all();
 }
 
-bool Cache::Impl::wait_for_engine(const std::function<bool(gossip::Engine&, gossip::Now)>& holds,
-                                  crdt::Ms timeout) {
+bool Cache::Impl::wait_for_engine(const std::function<bool()>& holds, crdt::Ms timeout) {
   using Steady = std::chrono::steady_clock;
   constexpr std::chrono::milliseconds check_interval{100};
   const Steady::time_point deadline = Steady::now() + std::clamp(timeout, crdt::Ms::zero(), wait_max);
@@ -38,7 +37,7 @@ bool Cache::Impl::wait_for_engine(const std::function<bool(gossip::Engine&, goss
       seen = progress;
     }
     const Steady::time_point now = Steady::now();
-    if (ask_engine(holds)) return true;
+    if (holds()) return true;
     if (now >= deadline) return false;
     crdt::WaitableLock lock{progress_mutex};
     lock.wait_until(progressed, std::min(deadline, now + check_interval),
@@ -82,14 +81,15 @@ bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
 bool Cache::drain(std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   if (!cache.replicated || cache.is_closed()) return true;
-  cache.loop.with_engine([](gossip::Engine& engine, gossip::Now now) { engine.drain(now); });
+  cache.role().drain();
   const auto is_drained = [](const gossip::Engine& engine, gossip::Now) { return engine.is_drained(); };
-  return cache.wait_for_engine(is_drained, timeout);
+  return cache.wait_for_engine([&] { return cache.ask_engine(is_drained); }, timeout);
 }
 
 bool Cache::wait_ready(std::chrono::milliseconds timeout) {
   Impl& cache = impl();
-  return !cache.replicated || cache.wait_for_engine(&gossip::Engine::is_ready, timeout) || cache.is_closed();
+  const auto is_ready = [&] { return cache.ask_engine(&gossip::Engine::is_ready); };
+  return !cache.replicated || cache.wait_for_engine(is_ready, timeout) || cache.is_closed();
 }
 
 }  // namespace geolru

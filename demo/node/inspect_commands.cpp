@@ -13,6 +13,7 @@
 #include <geolru/metrics.hpp>
 
 #include "demo/node/node.hpp"
+#include "gossip/member_engine.hpp"
 #include "lib/inspect.hpp"
 
 namespace geolru::demo {
@@ -20,11 +21,19 @@ namespace {
 
 using crdt::Outgoing;
 using gossip::Engine;
+using gossip::MemberEngine;
 using gossip::Now;
 
 gossip::Loop& loop_of(Node& node) {
   if (!node.networked) throw std::invalid_argument{"this node is alone: start it with --listen or --seed"};
   return Inspector::loop(node.cache);
+}
+
+/// Runs `call` with the engine locked, unless the node is a follower.
+void if_member(Node& node, const std::function<void(MemberEngine&, Now)>& call) {
+  loop_of(node).with_engine([&](Engine& engine, Now now) {
+    if (auto* const member = dynamic_cast<MemberEngine*>(&engine)) call(*member, now);
+  });
 }
 
 std::string hex(std::uint64_t number) {
@@ -157,8 +166,8 @@ Json stats(Node& node, const Arguments&) {
 
 Json links(Node& node, const Arguments&) {
   Json rows = Json::array();
-  loop_of(node).with_engine([&](Engine& engine, Now) {
-    for (const Engine::LinkView& link : engine.links()) {
+  if_member(node, [&](const MemberEngine& engine, Now) {
+    for (const gossip::LinkView& link : engine.links()) {
       rows.push_back({{"link", static_cast<std::uint64_t>(link.id)},
                       {"peer", link.peer},
                       {"region", link.region},
@@ -253,7 +262,7 @@ Json dump(Node& node, const Arguments& arguments) {
 }
 
 void cut_off(Node& node, const std::set<std::string>& regions) {
-  loop_of(node).with_engine([&](Engine& engine, Now now) { engine.cut(now, regions); });
+  if_member(node, [&](MemberEngine& engine, Now now) { engine.cut(now, regions); });
 }
 
 Json cut(Node& node, const Arguments& arguments) {

@@ -125,7 +125,7 @@ struct FetchEnded {
 };
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.
 enum class ClaimId : std::uint64_t {};
-/// The answer to Engine::claim(). It tells a caller that missed a key whether to run the loader itself.
+/// The answer to MemberEngine::claim(). It tells a caller that missed a key whether to run the loader itself.
 struct Claimed {
   crdt::KeyHash hash{};
   enum class Answer : std::uint8_t {
@@ -159,6 +159,16 @@ struct MemberView {
   bool stands_aside = false;  ///< See geolru::Member::stands_aside.
   std::uint64_t capacity = 0;
   std::string seed;
+};
+
+/// A member's link to a peer, as tools and tests see it.
+struct LinkView {
+  LinkId id{};
+  std::string peer, region;
+  Origin origin{};
+  std::uint64_t bytes_in = 0, bytes_out = 0;
+  std::size_t unsent = 0;
+  bool live_in = false, live_out = false;
 };
 
 /// How far this node is behind another region. See geolru::Staleness.

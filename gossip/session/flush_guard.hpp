@@ -17,7 +17,7 @@ class FlushGuard : Component {
   FlushGuard(Context& context, const ClusterState& cluster, Sessions& sessions)
       : Component{context}, cluster_{cluster}, sessions_{sessions} {}
 
-  /// See Engine::may_flush().
+  /// See MemberEngine::may_flush().
   [[nodiscard]] bool may_flush(Now now);
   /// Called after a flush has arrived or a link has opened, before watermarks are sent. May close links.
   void settle(Now now);

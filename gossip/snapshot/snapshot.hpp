@@ -29,7 +29,7 @@ class Unusable : public std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Writes a snapshot, and returns the number of values in it. `state` comes from Engine::save. If the store
+/// Writes a snapshot, and returns the number of values in it. `state` comes from MemberEngine::save. If the store
 /// is written after that call, the snapshot is inconsistent and the caller must discard it. `on_progress`
 /// gets the share of the values that are written.
 std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const SavedState& state, WallMs now,

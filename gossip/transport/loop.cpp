@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "crdt/base/mutex.hpp"
+#include "gossip/follower_engine.hpp"
+#include "gossip/member_engine.hpp"
 #include "gossip/transport/driver/driver.hpp"
 #include "gossip/transport/driver/local_driver.hpp"
 #include "gossip/transport/signals.hpp"
@@ -46,6 +48,10 @@ void Loop::with_engine(const std::function<void(Engine&, Now)>& call) {
   state_->driver ? state_->driver->with_engine(call) : state_->local->with_engine(call);
 }
 
+void Loop::with_member(const std::function<void(MemberEngine&, Now)>& call) {
+  with_engine([&](Engine& engine, Now now) { call(as_member(engine), now); });
+}
+
 bool Loop::is_joining() const { return state_->driver && state_->driver->is_joining(); }
 bool Loop::is_guest() const { return state_->driver && state_->driver->is_guest(); }
 
@@ -56,7 +62,7 @@ std::size_t Loop::fetch(std::span<const FetchRequest> requests) {
 }
 
 void Loop::claim(crdt::KeyHash hash, ClaimId id) {
-  const auto call = [&](Engine& engine, Now now) { engine.claim(now, hash, id, true); };
+  const auto call = [&](Engine& engine, Now now) { as_member(engine).claim(now, hash, id, true); };
   with_engine(std::cref(call));
 }
 
@@ -74,7 +80,7 @@ std::optional<Decision> Loop::decide(const CallRequest& request) {
 std::optional<Decision> Loop::delegate(const CallRequest& request, const Errand& errand) {
   std::optional<Decision> decision = Decision{.id = request.id};
   const auto call = [&](Engine& engine, Now now) {
-    engine.delegate(now, request, errand);
+    as_follower(engine).delegate(now, request, errand);
     decision.reset();
   };
   state_->driver->with_open_engine(std::cref(call), !request.terms.is_followed);

@@ -33,7 +33,7 @@ struct LoopOptions {
   std::function<void(const Output&)> on_answer = [](const Output&) {};
 };
 
-class Loop final : public Port {
+class Loop final : public Ports {
  public:
   /// Starts listening, if configured, and starts the thread. `clock` must outlive the Loop, which updates it.
   /// Throws std::system_error if the address cannot be bound, and std::invalid_argument if `listen` is
@@ -52,6 +52,7 @@ class Loop final : public Port {
   [[nodiscard]] bool is_guest() const override;
   [[nodiscard]] bool is_alone() const override;
   void with_engine(const std::function<void(Engine&, Now)>& call) override;
+  void with_member(const std::function<void(MemberEngine&, Now)>& call) override;
   void log(Log line) override;
   std::size_t fetch(std::span<const FetchRequest> requests) override;
   void claim(crdt::KeyHash hash, ClaimId id) override;

@@ -61,7 +61,7 @@ class NodeClock {
   /// Checks whether the system clock has jumped, and returns the jump if so. Also recalibrates coarse_now().
   std::optional<ClockStep> on_tick(SteadyMs now, const PeerMedian& peers);
   /// Makes this node, a follower, adopt the wall time of the cluster member that serves it. `offset` is wall
-  /// time minus steady time, from Engine::member_clock(). Only the thread that calls on_tick() may call this.
+  /// time minus steady time, from NodeStatus::member_clock. Only the thread that calls on_tick() may call this.
   void follow(Ms offset) {
     if (coarse_offset_ != exact) coarse_offset_ += (offset - wall_.offset()).count();
     wall_.set_offset(offset);

@@ -10,6 +10,9 @@
 
 namespace geolru::gossip {
 
+class MemberEngine;
+
+/// The requests of both roles.
 class Port {
  public:
   /// Returns the time of the engine's steady clock, more finely than steady().
@@ -35,16 +38,41 @@ class Port {
   /// Returns how many requests, from the front, were queued: none if the node is alone, and not all if the
   /// queue fills up.
   virtual std::size_t fetch(std::span<const FetchRequest> requests) = 0;
-  /// Also reports if another node has the lease.
-  virtual void claim(crdt::KeyHash hash, ClaimId id) = 0;
-  virtual void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept = 0;
-  /// These three need a replicated store. Once the node has left its cluster, they fail at once.
+  /// These two need a replicated store. Once the node has left its cluster, they fail at once.
   [[nodiscard]] virtual std::optional<Decision> decide(const CallRequest& request) = 0;
-  virtual std::optional<Decision> delegate(const CallRequest& request, const Errand& errand) = 0;
   [[nodiscard]] virtual std::optional<bool> wait(CallId id, const Wait& wait) = 0;
 
  protected:
   ~Port() = default;
+};
+
+/// The requests that only a member may make. See the MemberEngine methods of the same names.
+class MemberPort {
+ public:
+  /// Like Port::with_engine().
+  virtual void with_member(const std::function<void(MemberEngine&, Now)>& call) = 0;
+  /// Also reports if another node has the lease.
+  virtual void claim(crdt::KeyHash hash, ClaimId id) = 0;
+  virtual void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept = 0;
+
+ protected:
+  ~MemberPort() = default;
+};
+
+/// The requests that only a follower may make. See the FollowerEngine methods of the same names.
+class FollowerPort {
+ public:
+  /// Once the node has left its cluster, the errand fails at once.
+  virtual std::optional<Decision> delegate(const CallRequest& request, const Errand& errand) = 0;
+
+ protected:
+  ~FollowerPort() = default;
+};
+
+/// All ports of a node. Core gives each role only the port of its own engine.
+class Ports : public Port, public MemberPort, public FollowerPort {
+ protected:
+  ~Ports() = default;
 };
 
 }  // namespace geolru::gossip

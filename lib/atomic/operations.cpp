@@ -33,15 +33,13 @@ Poll Asking::poll(Waker& waker) {
   if (!wait_) {
     request_.operation = operation_.view();
     const WriteThrottle::Permit permit{core_.throttle, operation_.bytes()};
-    const bool is_atomic = is<gossip::errand::Decide>(errand_);
     if (core_.is_local()) {
-      if (is_atomic) decide_here();
+      if (is<gossip::errand::Decide>(errand_)) decide_here();
       return finished;
     }
     wait_.emplace(core_.decisions, request_.id, waker);
     decision_.outcome = Outcome::unknown;
-    if (std::optional<gossip::Decision> decision =
-            is_atomic ? core_.port.decide(request_) : core_.port.delegate(request_, errand_)) {
+    if (std::optional<gossip::Decision> decision = core_.role().submit(request_, errand_)) {
       decision_ = *std::move(decision);
       return finished;
     }
@@ -136,11 +134,11 @@ Counting::Counting(Core& core, std::string_view name, std::int64_t amount, crdt:
   // A follower in a fallback region adds to that region's counter, since that region executes its calls.
   std::string key = cell_of(core.region);
   const auto list_cells = [&](gossip::Engine& engine, gossip::Now at) {
+    const std::string_view host = engine.status(at).host_region;
     for (const std::string& region : engine.other_regions(at)) {
-      if (region != engine.host_region()) other_keys_.push_back(cell_of(region));
+      if (region != host) other_keys_.push_back(cell_of(region));
     }
-    if (!engine.host_region().empty())
-      other_keys_.push_back(std::exchange(key, cell_of(engine.host_region())));
+    if (!host.empty()) other_keys_.push_back(std::exchange(key, cell_of(host)));
   };
   if (rules.replicated) core.port.with_engine(std::ref(list_cells));
   using Action = crdt::Operation::Action;

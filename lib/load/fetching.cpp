@@ -66,7 +66,7 @@ Poll Fetching::poll() {
     if (first.wait.is_pending()) {
       if (now < deadline_) return deadline_;
       if (then_ == Then::returns && !first.miss.options.rewrites &&
-          core_.ask_engine(&gossip::Engine::is_chasing, core_.store.hash(first.miss.key)))
+          core_.role().is_chasing(core_.store.hash(first.miss.key)))
         return deadline_after(core_.port, core_.fetch_timeout);
     }
     if (take_result(first)) first.miss.set_unreachable(false);

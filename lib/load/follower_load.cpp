@@ -64,7 +64,7 @@ void FollowerLoad::end_permission(const gossip::LoadResult& result) noexcept {
                                         is_source_reported_};
     request.operation.key = miss_.key;
     if (result.value) request.operation.value = result.value->value();
-    core_.port.delegate(request, loaded);
+    engine_.delegate(request, loaded);
   } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the loop ends the link and its grant.
   }
 }

@@ -10,7 +10,9 @@ namespace geolru {
 
 class FollowerLoad final : public KeyLoad {
  public:
-  using KeyLoad::KeyLoad;
+  FollowerLoad(gossip::FollowerPort& engine, Core& core, const Miss& miss, const SetOptions& options,
+               Waker& waker, std::optional<Refreshes::Attempt> refresh)
+      : KeyLoad{core, miss, options, waker, std::move(refresh)}, engine_{engine} {}
   [[nodiscard]] Poll ask(bool may_share) override;
 
  private:
@@ -19,10 +21,11 @@ class FollowerLoad final : public KeyLoad {
   [[nodiscard]] gossip::LoadResult store_result(const EntryTerms& terms, bool ends_value) override;
   [[nodiscard]] bool is_judged_by_member() const override { return grant_.has_value(); }
   void erase_key() override {
-    core_.port.delegate({.id = core_.next_id()}, gossip::errand::Erase{{core_.store.hash(miss_.key)}});
+    engine_.delegate({.id = core_.next_id()}, gossip::errand::Erase{{core_.store.hash(miss_.key)}});
   }
   void request_grant(gossip::errand::Load::Mode mode);
 
+  gossip::FollowerPort& engine_;
   std::optional<Asking> asking_;
   std::optional<gossip::CallId> grant_;  // The id of the request, while the call awaits or holds the grant.
   crdt::Operation to_store_;

@@ -60,7 +60,7 @@ void MemberLoad::claim_lease() {
   is_lease_taken_ = false;
   const auto id = core_.next_id<gossip::ClaimId>();
   claim_wait_.emplace(loads_.claims_, id, waker_);
-  core_.port.claim(core_.store.hash(miss_.key), id);
+  engine_.claim(core_.store.hash(miss_.key), id);
   claim_ = id;
 }
 
@@ -102,7 +102,7 @@ void MemberLoad::end_permission(const gossip::LoadResult& result) noexcept {
   fetching_.reset();
   claim_wait_.reset();
   if (const auto id = std::exchange(claim_, std::nullopt))
-    core_.port.end_claim(core_.store.hash(miss_.key), *id, result);
+    engine_.end_claim(core_.store.hash(miss_.key), *id, result);
 }
 
 /// Returns the new entry, or null if it was not stored.

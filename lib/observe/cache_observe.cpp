@@ -52,20 +52,11 @@ std::vector<Found> Cache::scan_peers(PeerCursor& cursor, std::size_t count, std:
   std::vector<gossip::PeerPosition> peers;
   for (const PeerCursor::Progress& each : cursor.members_)
     peers.push_back({crdt::Origin{each.origin}, each.name, each.position});
+  if (!cursor.has_begun_) peers = cache.ask_engine(&all_peers);
 
-  gossip::ListingId id{};
-  cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
-    if (!cursor.has_begun_) peers = all_peers(engine, now);
-    id = engine.begin_listing(now, peers, count, prefix);
-  });
-  std::optional<gossip::PeerPages> pages;
-  const auto has_ended = [&](gossip::Engine& engine, gossip::Now now) {
-    return (pages = engine.poll_listing(now, id)).has_value();
-  };
-  if (!cache.wait_for_engine(has_ended, wait_max)) {  // The cache is closed.
-    cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now) { engine.cancel_listing(id); });
-    pages = {.entries = {}, .next = {}, .left_out = peers.size()};
-  }
+  const auto await = [&](const auto& has_ended) { return cache.wait_for_engine(has_ended, wait_max); };
+  std::optional<gossip::PeerPages> pages = cache.role().list(peers, count, prefix, await);
+  if (!pages) pages = {.entries = {}, .next = {}, .left_out = peers.size()};  // The cache is closed.
 
   std::vector<Found> found;
   for (crdt::Listed& each : pages->entries)

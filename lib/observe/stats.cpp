@@ -107,11 +107,12 @@ Stats Cache::stats() const {
   impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
     static_cast<ReplicationCounters&>(stats) = engine.stats();
     stats.copy_percent = engine.is_ready(now) ? 100 : engine.stats().copy_percent;
-    stats.clock_offset = engine.clock_offset();
-    stats.clock_is_wrong = engine.clock_is_wrong();
-    stats.clocks_apart = engine.clocks_apart();
-    stats.followers = engine.followers();
-    stats.cut_tolerance = engine.cut_tolerance();
+    const gossip::Gauges gauges = engine.gauges();
+    stats.clock_offset = gauges.clock_offset;
+    stats.clock_is_wrong = gauges.clock_is_wrong;
+    stats.clocks_apart = gauges.clocks_apart;
+    stats.followers = gauges.followers;
+    stats.cut_tolerance = gauges.cut_tolerance;
     stats.loads_not_stored += engine.stats().follower_loads_not_stored;
     stats.loads_behind += engine.stats().follower_loads_behind;
   });

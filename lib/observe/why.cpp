@@ -84,16 +84,14 @@ Why Cache::Impl::why(std::string_view key) {
     }
   }
   if (is_closed()) return why;
-  loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
-    const auto refusal = engine.refusal(store.hash(key));
-    if (refusal && refusal->version > version) why.refused_from = refusal->from;
-    if (why.origin.empty() || !why.writer.empty()) return;
-    for (const gossip::MemberView& member : engine.members(now)) {
-      if (member.origin != winner.origin) continue;
-      why.writer = member.name;
-      why.region = member.region;
-    }
-  });
+  const auto refusal = role().refusal(store.hash(key));
+  if (refusal && refusal->version > version) why.refused_from = refusal->from;
+  if (why.origin.empty() || !why.writer.empty()) return why;
+  for (const gossip::MemberView& member : ask_engine(&gossip::Engine::members)) {
+    if (member.origin != winner.origin) continue;
+    why.writer = member.name;
+    why.region = member.region;
+  }
   return why;
 }
 

@@ -9,9 +9,13 @@
 namespace geolru {
 namespace {
 
+[[noreturn]] void refuse_all_keys() {
+  throw std::logic_error{"geolru: a follower sees only the keys that it has read; call this on a member"};
+}
+
 class FollowerRole final : public Role {
  public:
-  explicit FollowerRole(Core& core) : core_{core} {}
+  FollowerRole(Core& core, gossip::FollowerPort& engine) : core_{core}, engine_{engine} {}
 
   [[nodiscard]] bool has_member() const override { return true; }
 
@@ -78,6 +82,17 @@ class FollowerRole final : public Role {
     return plain_value(entry.get()) ? std::optional{core_.held.ttl_of(*entry)} : std::nullopt;
   }
 
+  std::optional<gossip::PeerPages> list(std::span<const gossip::PeerPosition>, std::size_t, std::string_view,
+                                        const Await&) override {
+    refuse_all_keys();
+  }
+
+  std::optional<gossip::Decision> submit(const gossip::CallRequest& request,
+                                         const gossip::Errand& errand) override {
+    return is<gossip::errand::Decide>(errand) ? core_.port.decide(request)
+                                              : engine_.delegate(request, errand);
+  }
+
   KeyPresence presence(std::string_view) override { return KeyPresence::unknown; }
 
   /// A follower may get no invalidation for a key that it no longer stores.
@@ -85,15 +100,17 @@ class FollowerRole final : public Role {
     return core_.store.get_unused(entry.key(), core_.port.wall()) && core_.held.is_latest(entry);
   }
 
-  void require_all_keys() const override {
-    throw std::logic_error{"geolru: a follower sees only the keys that it has read; call this on a member"};
-  }
+  void require_all_keys() const override { refuse_all_keys(); }
 
   bool is_worth_fetching(const Miss&, bool) override { return true; }
   /// The engine has already checked the version.
   bool may_return(const gossip::FetchEnded& ended) override {
     return core_.held.is_unexpired(*ended.record.block);
   }
+
+  // Only the member knows these, and acts on them itself.
+  bool knows_absent(crdt::KeyHash) override { return false; }
+  bool is_chasing(crdt::KeyHash) override { return false; }
 
   /// Sends the request of `Cache::get`, and does not wait for the answer.
   void fetch_in_background(std::string_view key) override {
@@ -105,8 +122,13 @@ class FollowerRole final : public Role {
 
   std::unique_ptr<KeyLoad> load(const Miss& miss, const SetOptions& options, Waker& waker,
                                 std::optional<Refreshes::Attempt> refresh) override {
-    return std::make_unique<FollowerLoad>(core_, miss, options, waker, std::move(refresh));
+    return std::make_unique<FollowerLoad>(engine_, core_, miss, options, waker, std::move(refresh));
   }
+
+  // A follower holds only copies of its member's values, so it has nothing to refuse, hand over or save.
+  std::optional<gossip::Refusal> refusal(crdt::KeyHash) override { return std::nullopt; }
+  void drain() override {}
+  std::optional<gossip::SavedState> save() override { return std::nullopt; }
 
  private:
   crdt::Stamp send(gossip::errand::Erase erase, bool is_last) {
@@ -116,10 +138,13 @@ class FollowerRole final : public Role {
   }
 
   Core& core_;
+  gossip::FollowerPort& engine_;
 };
 
 }  // namespace
 
-std::unique_ptr<Role> make_follower_role(Core& core) { return std::make_unique<FollowerRole>(core); }
+std::unique_ptr<Role> make_follower_role(Core& core, gossip::FollowerPort& engine) {
+  return std::make_unique<FollowerRole>(core, engine);
+}
 
 }  // namespace geolru

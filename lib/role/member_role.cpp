@@ -1,6 +1,7 @@
 // lib/role/member_role.cpp – the calls of a member or a local cache, which writes to its own store.
 #include <array>
 
+#include "gossip/member_engine.hpp"
 #include "lib/atomic/running.hpp"
 #include "lib/load/member_load.hpp"
 
@@ -10,9 +11,19 @@ namespace {
 /// A batch of writes ends early once it has so many bytes.
 constexpr std::size_t batch_bytes_max = std::size_t{256} << 10;
 
+using gossip::MemberEngine;
+
+/// Stands in for the member's engine that a closed follower lacks.
+class NoEngine final : public gossip::MemberPort {
+  void with_member(const std::function<void(MemberEngine&, gossip::Now)>&) override {}
+  void claim(crdt::KeyHash, gossip::ClaimId) override {}
+  void end_claim(crdt::KeyHash, gossip::ClaimId, const gossip::LoadResult&) noexcept override {}
+};
+
 class MemberRole final : public Role {
  public:
-  explicit MemberRole(Core& core) : core_{core}, store_{core.store}, port_{core.port} {}
+  MemberRole(Core& core, gossip::MemberPort& engine)
+      : core_{core}, store_{core.store}, port_{core.port}, engine_{engine} {}
 
   [[nodiscard]] bool has_member() const override { return false; }
 
@@ -38,16 +49,10 @@ class MemberRole final : public Role {
 
   crdt::Stamp erase_group(crdt::KeyHash hash) override {
     if (hash == crdt::flush_hash) {
-      crdt::Written flush;
-      // The engine's lock keeps an older member from linking between the question and the write.
-      port_.with_engine([&](gossip::Engine& engine, gossip::Now now) {
-        flush =
-            engine.may_flush(now) ? store_.erase_tag(crdt::database_zero, now.wall) : store_.clear(now.wall);
-        engine.cleared(now);
-      });
-      return confirmed(wrote(flush));
+      if (const std::optional<crdt::Written> flush = try_flush()) return confirmed(wrote(*flush));
+    } else if (hash != crdt::clear_hash) {
+      return confirmed(wrote(store_.erase_tag(crdt::tag_of(hash), port_.wall())));
     }
-    if (hash != crdt::clear_hash) return confirmed(wrote(store_.erase_tag(crdt::tag_of(hash), port_.wall())));
     const crdt::Written written = store_.clear(port_.wall());
     try {
       port_.with_engine([](gossip::Engine& engine, gossip::Now now) { engine.cleared(now); });
@@ -99,6 +104,20 @@ class MemberRole final : public Role {
 
   std::optional<crdt::Ms> ttl(std::string_view key) override { return store_.ttl(key, port_.wall()); }
 
+  std::optional<gossip::PeerPages> list(std::span<const gossip::PeerPosition> peers, std::size_t count,
+                                        std::string_view prefix, const Await& await) override {
+    const gossip::ListingId id = ask(&MemberEngine::begin_listing, peers, count, prefix);
+    std::optional<gossip::PeerPages> pages;
+    if (await([&] { return (pages = ask(&MemberEngine::poll_listing, id)).has_value(); })) return pages;
+    engine_.with_member([&](MemberEngine& engine, gossip::Now) { engine.cancel_listing(id); });
+    return std::nullopt;
+  }
+
+  /// A member runs every other errand itself, in try_write().
+  std::optional<gossip::Decision> submit(const gossip::CallRequest& request, const gossip::Errand&) override {
+    return port_.decide(request);
+  }
+
   KeyPresence presence(std::string_view key) override {
     if (store_.is_unavailable(store_.hash(key), port_.wall())) return KeyPresence::withheld;
     if (!has_peers()) return KeyPresence::absent;
@@ -132,6 +151,9 @@ class MemberRole final : public Role {
     return ended.is_overtaken ? core_.held.is_fresh(ended.record) : core_.held.may_return(ended.record);
   }
 
+  bool knows_absent(crdt::KeyHash hash) override { return ask(&MemberEngine::knows_absent, hash); }
+  bool is_chasing(crdt::KeyHash hash) override { return ask(&MemberEngine::is_chasing, hash); }
+
   void fetch_in_background(std::string_view key) override {
     if (!has_peers()) return;
     const crdt::KeyHash hash = store_.hash(key);
@@ -146,10 +168,45 @@ class MemberRole final : public Role {
 
   std::unique_ptr<KeyLoad> load(const Miss& miss, const SetOptions& options, Waker& waker,
                                 std::optional<Refreshes::Attempt> refresh) override {
-    return std::make_unique<MemberLoad>(core_, miss, options, waker, std::move(refresh));
+    return std::make_unique<MemberLoad>(engine_, core_, miss, options, waker, std::move(refresh));
+  }
+
+  std::optional<gossip::Refusal> refusal(crdt::KeyHash hash) override {
+    return ask([&](const MemberEngine& engine, gossip::Now) { return engine.refusal(hash); });
+  }
+
+  void drain() override { engine_.with_member(&MemberEngine::drain); }
+
+  std::optional<gossip::SavedState> save() override {
+    return ask([](MemberEngine& engine, gossip::Now now) {
+      return engine.gauges().clock_is_wrong ? std::nullopt : std::optional{engine.save(now)};
+    });
   }
 
  private:
+  /// Returns `question(engine, now, arguments...)`, which runs with the engine locked.
+  template <typename Question, typename... Arguments>
+  std::invoke_result_t<Question, MemberEngine&, gossip::Now, Arguments...> ask(
+      const Question& question, const Arguments&... arguments) {
+    std::invoke_result_t<Question, MemberEngine&, gossip::Now, Arguments...> result{};
+    const auto call = [&](MemberEngine& engine, gossip::Now now) {
+      result = std::invoke(question, engine, now, arguments...);
+    };
+    engine_.with_member(std::cref(call));
+    return result;
+  }
+
+  /// Erases database 0, unless an older member would ignore that. The engine's lock keeps such a member from
+  /// linking between the question and the write.
+  std::optional<crdt::Written> try_flush() {
+    return ask([this](MemberEngine& engine, gossip::Now now) -> std::optional<crdt::Written> {
+      if (!engine.may_flush(now)) return std::nullopt;
+      const crdt::Written flush = store_.erase_tag(crdt::database_zero, now.wall);
+      engine.cleared(now);
+      return flush;
+    });
+  }
+
   [[nodiscard]] bool has_peers() const { return core_.may_ask() && !port_.is_alone(); }
   crdt::Stamp wrote(const crdt::Written& written) {
     core_.on_write(written);
@@ -195,10 +252,18 @@ class MemberRole final : public Role {
   Core& core_;
   crdt::Store& store_;
   gossip::Port& port_;
+  gossip::MemberPort& engine_;
 };
 
 }  // namespace
 
-std::unique_ptr<Role> make_member_role(Core& core) { return std::make_unique<MemberRole>(core); }
+std::unique_ptr<Role> make_member_role(Core& core, gossip::MemberPort& engine) {
+  return std::make_unique<MemberRole>(core, engine);
+}
+
+std::unique_ptr<Role> make_closed_follower_role(Core& core) {
+  static NoEngine none;
+  return make_member_role(core, none);
+}
 
 }  // namespace geolru

@@ -7,6 +7,9 @@
 
 #include <geolru/cache.hpp>
 
+#include "gossip/core/listing.hpp"
+#include "gossip/core/saved_state.hpp"
+#include "gossip/transport/port.hpp"
 #include "lib/async/wakeup.hpp"
 #include "lib/load/miss.hpp"
 #include "lib/load/refreshes.hpp"
@@ -19,6 +22,7 @@ class KeyLoad;
 class Role {
  public:
   using Pairs = std::span<const std::pair<std::string_view, std::string_view>>;
+  using Await = std::function<bool(const std::function<bool()>& has_ended)>;
 
   virtual ~Role() = default;
   /// Returns true if writes and the misses of `get` wait for a member.
@@ -41,8 +45,17 @@ class Role {
   /// Handles the misses of `get`.
   virtual void look(std::span<Miss> misses) = 0;
   [[nodiscard]] virtual std::optional<crdt::Ms> ttl(std::string_view key) = 0;
+  /// Asks each of `peers` for a page of its keys. `await` repeats its argument until that returns true, and
+  /// returns false if the cache closes first. The result is then nullopt. Call require_all_keys() first.
+  [[nodiscard]] virtual std::optional<gossip::PeerPages> list(std::span<const gossip::PeerPosition> peers,
+                                                              std::size_t count, std::string_view prefix,
+                                                              const Await& await) = 0;
 
   // The remaining methods do not block.
+
+  /// Passes a call to the engine. Returns the result if there is nothing to wait for.
+  [[nodiscard]] virtual std::optional<gossip::Decision> submit(const gossip::CallRequest& request,
+                                                               const gossip::Errand& errand) = 0;
 
   /// Returns what is known of a key that this node does not hold.
   [[nodiscard]] virtual KeyPresence presence(std::string_view key) = 0;
@@ -53,15 +66,28 @@ class Role {
   [[nodiscard]] virtual bool is_worth_fetching(const Miss& miss, bool is_checked) = 0;
   /// Returns whether a call may return the entry that it has fetched, although the store lacks it.
   [[nodiscard]] virtual bool may_return(const gossip::FetchEnded& ended) = 0;
+  /// Returns true if a fetch that relies on confirmed writes would only be answered with "absent".
+  [[nodiscard]] virtual bool knows_absent(crdt::KeyHash hash) = 0;
+  /// Returns true if the key's fetch should outlast its timeout. See MemberEngine::is_chasing().
+  [[nodiscard]] virtual bool is_chasing(crdt::KeyHash hash) = 0;
   /// Asks other nodes for a value, for the benefit of later reads.
   virtual void fetch_in_background(std::string_view key) = 0;
   /// Returns a load that gets its permission and stores its result in this role's way. See KeyLoad.
   [[nodiscard]] virtual std::unique_ptr<KeyLoad> load(
       const Miss& miss, const SetOptions& options, Waker& waker,
       std::optional<Refreshes::Attempt> refresh = std::nullopt) = 0;
+
+  /// Returns the key's last write that this node refused as too far in the future.
+  [[nodiscard]] virtual std::optional<gossip::Refusal> refusal(crdt::KeyHash hash) = 0;
+  /// Begins to hand this node's values to its neighbours.
+  virtual void drain() = 0;
+  /// Returns the engine's state for a snapshot, or nullopt if this node's stamps cannot be trusted.
+  [[nodiscard]] virtual std::optional<gossip::SavedState> save() = 0;
 };
 
-[[nodiscard]] std::unique_ptr<Role> make_member_role(Core& core);
-[[nodiscard]] std::unique_ptr<Role> make_follower_role(Core& core);
+[[nodiscard]] std::unique_ptr<Role> make_member_role(Core& core, gossip::MemberPort& engine);
+[[nodiscard]] std::unique_ptr<Role> make_follower_role(Core& core, gossip::FollowerPort& engine);
+/// Returns the role of a closed follower: a member without peers, and without a member's engine.
+[[nodiscard]] std::unique_ptr<Role> make_closed_follower_role(Core& core);
 
 }  // namespace geolru

@@ -2,6 +2,7 @@
 #include "demo/sim/checkers/bystanders.hpp"
 
 #include "demo/sim/scenarios/cluster.hpp"
+#include "gossip/follower_engine.hpp"
 #include "tests/support/catch.hpp"
 
 namespace {
@@ -102,7 +103,7 @@ TEST_CASE_METHOD(Watched, "bystanders: an erase is an excuse only if a user has 
     namespace gossip = geolru::gossip;
     const sim::KeyHash hash = GENERATE(true, false) ? world.hash("kept") : geolru::crdt::clear_hash;
     world.act(world.size(), [&](gossip::Engine& engine, gossip::Now now) {
-      engine.delegate(now, {.id = gossip::CallId{1'000}}, gossip::errand::Erase{{hash}});
+      as_follower(engine).delegate(now, {.id = gossip::CallId{1'000}}, gossip::errand::Erase{{hash}});
     });
     CHECK_THROWS_WITH(pass(1s), ContainsSubstring("Bystander: a follower's repetition"));
   }

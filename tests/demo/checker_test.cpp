@@ -236,7 +236,7 @@ TEST_CASE(
     world.events().run_until(3s);
     for (NodeId node = 1; node < nodes; ++node) world.set_wall(node, 1h, 0);
     world.events().run_until(13s);
-    REQUIRE(world.engine(0).clock_is_wrong() == (nodes == 4));
+    REQUIRE(world.engine(0).gauges().clock_is_wrong == (nodes == 4));
     world.set(1, "k", 60s);
     REQUIRE(cluster.agrees_within(5s) == (nodes == 4));
     REQUIRE_FALSE(world.get(0, "k"));
@@ -266,7 +266,7 @@ TEST_CASE("checker: what an outlier alone knows nobody is told, and what another
     world.crash(3);
     for (const NodeId node : {1u, 2u}) world.set_wall(node, 10s, 0);
     world.events().run_until(4s);
-    REQUIRE(world.engine(0).clock_is_wrong());
+    REQUIRE(world.engine(0).gauges().clock_is_wrong);
     REQUIRE(world.store(0).peek(world.hash("k")));
     REQUIRE(cluster.agrees_within(5s) == !knows_another);
   }
@@ -315,7 +315,7 @@ TEST_CASE("checker: a stamp that an outlier sends is seen, unless it is from bef
   REQUIRE(says(Hlc::at(world.wall(0) + 10s)) == "nothing");
   world.set_wall(0, 2s, 0);
   world.events().run_until(6s);
-  REQUIRE(world.engine(0).clock_is_wrong());
+  REQUIRE(world.engine(0).gauges().clock_is_wrong);
   REQUIRE(says(before.hlc) == "nothing");
   REQUIRE_THAT(says(Hlc::at(world.wall(0) + 1s)), Catch::Matchers::ContainsSubstring("Outlier"));
 }

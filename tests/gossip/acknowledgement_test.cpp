@@ -33,7 +33,7 @@ struct SlowCopies {
   SlowCopies() {
     wires.latency = 20ms;
     wires.run(15s);
-    REQUIRE(writer.engine->followers() == 1);
+    REQUIRE(writer.engine->gauges().followers == 1);
   }
 
   /// Writes the large values `prefix`0 to `prefix`49, and returns the last write.
@@ -67,10 +67,10 @@ TEST_CASE(
       CAPTURE(writer->index, waiter->index);
       const Stamp write = wires.set(*writer, "key", "value");
       REQUIRE(ask_writer(wires, *waiter, write));
-      CHECK(waiter->engine->acknowledged(write).regions == 0);
+      CHECK(waiter->member().acknowledged(write).regions == 0);
       wires.run(4 * wires.latency);
-      CHECK(waiter->engine->acknowledged(write).regions == 1);
-      CHECK(waiter->engine->acknowledged(write).neighbours == 2);
+      CHECK(waiter->member().acknowledged(write).regions == 1);
+      CHECK(waiter->member().acknowledged(write).neighbours == 2);
     }
   }
 }
@@ -82,10 +82,10 @@ TEST_CASE("acknowledgements: the writer reports at once those that came before t
   const Stamp write = wires.set(writer, "key", "value");
   wires.expedite(writer);
   wires.run(2 * wires.latency);
-  REQUIRE(waiter.engine->acknowledged(write).regions == 0);
+  REQUIRE(waiter.member().acknowledged(write).regions == 0);
   REQUIRE(ask_writer(wires, waiter, write));
   wires.run(2 * wires.latency);
-  CHECK(waiter.engine->acknowledged(write).regions == 1);
+  CHECK(waiter.member().acknowledged(write).regions == 1);
   REQUIRE(waiter.confirmed.size() == 1);
   CHECK(waiter.confirmed.front().is_everywhere);
 }
@@ -101,8 +101,8 @@ TEST_CASE("acknowledgements: a region that has only an earlier write does not co
   const Stamp write = wires.set(writer, "key", "2");
   REQUIRE(ask_writer(wires, waiter, write));
   wires.run(50ms);
-  CHECK(waiter.engine->acknowledged(earlier).regions == 1);
-  CHECK(waiter.engine->acknowledged(write).regions == 0);
+  CHECK(waiter.member().acknowledged(earlier).regions == 1);
+  CHECK(waiter.member().acknowledged(write).regions == 0);
 }
 
 TEST_CASE("acknowledgements: reports end with the wait, and an invented write causes none", "[stream]") {
@@ -139,7 +139,7 @@ TEST_CASE("acknowledgements: a node with room counts only once it has a large va
   REQUIRE(holders(cluster.us) == 0);
   CHECK(wires.run_until(
       [&] {
-        const Acknowledged counted = waiter.engine->acknowledged(large);
+        const Acknowledged counted = waiter.member().acknowledged(large);
         REQUIRE(counted.regions <= holders(cluster.us));
         REQUIRE(counted.neighbours <= holders(cluster.eu));
         return counted.regions == 1 && counted.neighbours == 2;
@@ -208,7 +208,8 @@ TEST_CASE_METHOD(SlowCopies, "copies: a follower's small set neither awaits nor 
   const auto set = [&](std::uint64_t id, std::string_view value) {
     const std::string key = std::to_string(id);
     const CallRequest request{CallId{id}, {.key = key, .value = value, .ttl = hour}, {.confirms = true}};
-    wires.act(follower, [&](Engine& engine, Now at) { engine.delegate(at, request, errand::Set{}); });
+    wires.act(follower,
+              [&](Engine& engine, Now at) { as_follower(engine).delegate(at, request, errand::Set{}); });
   };
   // These are more writes than a member confirms at a time.
   for (std::uint64_t id = 1; id <= 70; ++id) set(id, large);
@@ -248,7 +249,7 @@ TEST_CASE("acknowledgements: a large value that was superseded or declined is no
   wires.run(wires.latency);
   if (has_room) wires.erase(writer, "large");
   REQUIRE(!wires.wait(writer, {large, Wait::Goal::acknowledged, {.regions = 1}, 10s}));
-  CHECK(wires.run_until([&] { return writer.engine->acknowledged(large).regions == 1; }, 200ms));
+  CHECK(wires.run_until([&] { return writer.member().acknowledged(large).regions == 1; }, 200ms));
   CHECK(!far.store->get("large", wires.wall(far)));
 }
 

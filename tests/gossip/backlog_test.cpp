@@ -127,9 +127,9 @@ TEST_CASE_METHOD(Cluster, "backlog: a low reserve is reported before a cut costs
     run(1s);
   };
   run(3s);
-  CHECK(away.engine->cut_tolerance() == limits::ttl_max);
+  CHECK(away.engine->gauges().cut_tolerance == limits::ttl_max);
   for (int i = 0; i < 300; ++i) erase_for_a_second();
-  const Ms tolerance = away.engine->cut_tolerance();
+  const Ms tolerance = away.engine->gauges().cut_tolerance;
   wires.cut(healthy, away);
   const SteadyMs began = wires.steady;
   const Hlc cut_at = Hlc::at(wires.wall(away));

@@ -69,7 +69,7 @@ void greet_and_send(const Stranger& stranger, const Node& node, const Bytes& str
 bool has_sent_all(Node& node) {
   bool is_empty = true;
   node.loop.with_engine([&](Engine& engine, Now) {
-    for (const auto& link : engine.links()) is_empty = is_empty && link.unsent == 0;
+    for (const auto& link : as_member(engine).links()) is_empty = is_empty && link.unsent == 0;
   });
   return is_empty;
 }

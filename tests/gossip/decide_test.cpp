@@ -77,7 +77,7 @@ TEST_CASE(
     "[decide]") {
   Deciders region;
   const crdt::KeyHash hash = region.first.store->hash("k");
-  CHECK(std::ranges::count_if(region.nodes, [&](Node* node) { return node->engine->decides(hash); }) == 1);
+  CHECK(std::ranges::count_if(region.nodes, [&](Node* node) { return node->member().decides(hash); }) == 1);
   CHECK(region.time_of([&] { CHECK(value_of(region.call(region.first, plus_one("k"))) == "1"); }) == 0ms);
   CHECK(region.time_of([&] { CHECK(value_of(region.call(region.third, plus_one("k"))) == "2"); }) == 2ms);
   CHECK(region.wires.get(region.third, "k") == "2");
@@ -291,7 +291,7 @@ TEST_CASE("decide: a node that has stalled does not wait for a neighbour that ha
   region.wires.run(1s);
   int decided = 0;  // The successor has taken some of the keys.
   for (int key = 0; key < 50; ++key)
-    decided += region.first.engine->decides(region.first.store->hash(std::to_string(key))) ? 1 : 0;
+    decided += region.first.member().decides(region.first.store->hash(std::to_string(key))) ? 1 : 0;
   CHECK(decided != 0);
   CHECK(value_of(region.await(region.first, id)) == "1");
 }
@@ -313,12 +313,12 @@ TEST_CASE("decide: a successor waits for the last decision of a node that drains
   region.wires.stall(region.first, region.second);
   region.wires.stall(region.first, region.third);
   region.call(region.first, plus_one("k"));
-  region.wires.act(region.first, [](Engine& engine, Now at) { engine.drain(at); });
+  region.wires.act(region.first, [](Engine& engine, Now at) { as_member(engine).drain(at); });
   const CallId id = region.begin(region.second, plus_one("k"));
   region.wires.run(20ms);
   region.wires.stall(region.first, region.second, false);
   CHECK(value_of(region.await(region.second, id)) == "2");
-  CHECK(region.second.engine->decides(region.first.store->hash("k")));
+  CHECK(region.second.member().decides(region.first.store->hash("k")));
 }
 
 TEST_CASE("decide: a request that crosses the decider's goodbye goes to the successor", "[decide]") {
@@ -341,15 +341,16 @@ TEST_CASE("decide: a joining node decides only after every neighbour has yielded
   region.wires.stall(joiner, region.third);
   for (int i = 0; i < 1'000; ++i) {
     region.wires.run(1ms);
-    REQUIRE_FALSE((joiner.engine->decides(hash) && region.third.engine->decides(hash)));
+    REQUIRE_FALSE((joiner.member().decides(hash) && region.third.member().decides(hash)));
   }
   region.wires.stall(joiner, region.third, false);
-  CHECK(region.wires.run_until([&] { return joiner.engine->decides(hash); }, 1s));
+  CHECK(region.wires.run_until([&] { return joiner.member().decides(hash); }, 1s));
 }
 
 TEST_CASE("decide: the last node of a region goes on deciding while it drains", "[decide]") {
   Deciders region;
-  for (Node* node : region.nodes) region.wires.act(*node, [](Engine& engine, Now at) { engine.drain(at); });
+  for (Node* node : region.nodes)
+    region.wires.act(*node, [](Engine& engine, Now at) { as_member(engine).drain(at); });
   for (Node* node : region.nodes) CHECK(region.call(*node, plus_one("k")).outcome == Outcome::written);
   CHECK(region.wires.get(*region.nodes.back(), "k") == "3");
 }
@@ -433,7 +434,7 @@ TEST_CASE("decide: a caller that is slower than its reservation gets a longer on
 TEST_CASE("decide: calls whose answers exceed the decider's send window are all executed once", "[decide]") {
   Deciders region;
   const std::vector<CallId> ids = region.overfill_window_to(region.third);
-  for (const Engine::LinkView& link : region.first.engine->links())
+  for (const LinkView& link : region.first.member().links())
     CHECK(link.unsent <= limits::link_unsent_bytes_max);
   region.wires.stall(region.first, region.third, false);
   for (const CallId id : ids) REQUIRE(region.await(region.third, id).outcome == Outcome::kept);
@@ -458,7 +459,7 @@ TEST_CASE("decide: a neighbour of protocol 6 gets none of the new messages, and 
   hello.version = protocol_version_of_deciders - 1;
   wires.say(old, hello);
   wires.run(500ms);
-  CHECK(node.engine->decides(node.store->hash("k")));
+  CHECK(node.member().decides(node.store->hash("k")));
   CHECK_FALSE(heard(old, [](const Received& message) { return std::holds_alternative<Candidacy>(message); }));
 }
 

@@ -120,7 +120,7 @@ TEST_CASE("distant holder: a node of its region that leaves or joins does not de
   DistantHolder cluster{2, seed};
   cluster.evict();
   if (leaves) {
-    cluster.wires.act(*cluster.far[1], [](Engine& engine, Now at) { engine.drain(at); });
+    cluster.wires.act(*cluster.far[1], [](Engine& engine, Now at) { as_member(engine).drain(at); });
     cluster.wires.run(1s);
   } else {
     Setup setup = joining({cluster.near[caller]}, in_region("far"));

@@ -40,9 +40,9 @@ TEST_CASE("engine: it tells how many changes a wake-up found", "[engine]") {
   wake();
   for (int i = 0; i < 5; ++i) (void)a.store->set("key " + std::to_string(i), "v", hour, wires.wall(a));
   wake();
-  CHECK(a.engine->changes_found() == 5);
+  CHECK(a.status().changes_found == 5);
   wake();
-  CHECK(a.engine->changes_found() == 0);
+  CHECK(a.status().changes_found == 0);
 }
 
 TEST_CASE("engine: links that the driver speaks of too late are ignored", "[engine]") {
@@ -239,7 +239,7 @@ TEST_CASE("cut: a region is neither dialled nor let in until healed", "[engine]"
   auto& us = wires.add(joining({&a, &near}, in_region("us")));
   auto& asia = wires.add(joining({&a, &near, &us}, in_region("asia")));
   for (Wires::Node* peer : {&near, &us, &asia}) settle_to(wires, a, *peer);
-  wires.act(a, [](Engine& engine, Now now) { engine.cut(now, {"us"}); });
+  wires.act(a, [](Engine& engine, Now now) { as_member(engine).cut(now, {"us"}); });
   wires.set(a, "k", "v");
   const auto lost = a.stats().links_lost;
   wires.run(20s);
@@ -252,7 +252,7 @@ TEST_CASE("cut: a region is neither dialled nor let in until healed", "[engine]"
   wires.run(2s);
   CHECK(std::ranges::count(late.dialled, a.address()) >= 1);
   CHECK_FALSE(link_between(a, late));
-  wires.act(a, [](Engine& engine, Now now) { engine.cut(now, {}); });
+  wires.act(a, [](Engine& engine, Now now) { as_member(engine).cut(now, {}); });
   CHECK(wires.run_until([&] { return streams_to(a, us) || streams_to(a, late); }, 10s));
   wires.run(10ms);
   CHECK(wires.get(us, "k") == "v");

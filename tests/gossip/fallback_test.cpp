@@ -42,7 +42,7 @@ struct Sites {
   std::string place_after(Ms time, const Node& node) {
     wires.run(time);
     if (!health(node).ready) return "nowhere";
-    return node.engine->host_region().empty() ? "home" : std::string{node.engine->host_region()};
+    return node.status().host_region.empty() ? "home" : std::string{node.status().host_region};
   }
 
   Wires wires;

@@ -223,7 +223,7 @@ TEST_CASE("fetch: a peer that does not read is given no more than its window", "
   for (int i = 0; i < 1'000; ++i) wires.say(stranger, all);
   CHECK(given(a) >= 10);
   CHECK(given(a) <= 11);
-  const auto links = a.engine->links();
+  const auto links = a.member().links();
   REQUIRE(links.size() == 1);
   CHECK(links.front().unsent < geolru::crdt::limits::link_window_bytes + 200'000);
 }
@@ -249,7 +249,7 @@ struct GreedyPeer {
 
   /// Reads until nothing more comes. Returns the number of keys that were reported as missing.
   std::size_t read_all() {
-    while (const std::size_t bytes = a.engine->links().front().unsent)
+    while (const std::size_t bytes = a.member().links().front().unsent)
       wires.act(a, [&](Engine& engine, Now at) { engine.sent(at, stranger.link, bytes); });
     std::size_t missing = 0;
     for (const Frame& frame : stranger.heard) {
@@ -301,7 +301,7 @@ TEST_CASE("fetch: a peer whose own answers fill the send window is still asked",
     all.wanted.push_back({a.store->hash(key), {written.hlc, written.origin}});
   }
   wires.say(stranger, all);
-  REQUIRE(a.engine->links().front().unsent >= limits::link_window_bytes);
+  REQUIRE(a.member().links().front().unsent >= limits::link_window_bytes);
   wires.fetch(a, evicted.front());
   CHECK(wishes(stranger).size() == 1);
 
@@ -319,7 +319,7 @@ TEST_CASE("fetch: a peer whose own answers fill the send window is still asked",
       for (const std::string& key : evicted) wires.fetch(a, key);
     }
     CHECK(wishes(stranger).size() < 30 * evicted.size());
-    CHECK(a.engine->links().front().unsent <= limits::link_unsent_bytes_max);
+    CHECK(a.member().links().front().unsent <= limits::link_unsent_bytes_max);
   }
 }
 

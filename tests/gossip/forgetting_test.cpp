@@ -127,7 +127,7 @@ TEST_CASE_METHOD(History, "forgetting: a second partition begins before one writ
   heal();
   wires.cut(writer, holder);
   const Stamp write = wires.set(other, "key", "v");
-  REQUIRE(wires.run_until([&] { return other.engine->acknowledged(write).regions == 1; }));
+  REQUIRE(wires.run_until([&] { return other.member().acknowledged(write).regions == 1; }));
   wires.run(200ms);
   isolate(holder);
   REQUIRE(holder.store->stats().stubs == 0);
@@ -171,7 +171,7 @@ TEST_CASE_METHOD(History, "forgetting: a new member's slow clock keeps it from a
   Node& slow = wires.add(joining({&member}, in_region("a")));
   slow.wall_offset = -60s;
   run(20s);
-  REQUIRE(slow.engine->clock_is_wrong());
+  REQUIRE(slow.engine->gauges().clock_is_wrong);
   for (int i = 0; i < 40; ++i) wires.erase(member, "later" + std::to_string(i));
   run(20s);
   REQUIRE(closed_at(slow, ended.origin()).is_zero());

@@ -33,7 +33,7 @@ struct FullRegion {
     return wires.run_until([&] { return node.engine->health(wires.now(node)).warm; }, 10s);
   }
   void begin_drain(Node& node) {
-    wires.act(node, [](Engine& engine, Now at) { engine.drain(at); });
+    wires.act(node, [](Engine& engine, Now at) { as_member(engine).drain(at); });
   }
   [[nodiscard]] bool drains(Node& node) {
     begin_drain(node);
@@ -303,7 +303,7 @@ TEST_CASE("handover: a value that is erased or overwritten after its offer is no
   Wires::Node& node = wires.add({.engine = {.copies = 1}});
   for (const char* key : {"erased", "overwritten", "kept"}) wires.set(node, key, "old");
   Wires::Stranger& heir = neighbour_of(wires, node, hello_of(wires, node));
-  wires.act(node, [](Engine& engine, Now at) { engine.drain(at); });
+  wires.act(node, [](Engine& engine, Now at) { as_member(engine).drain(at); });
   wires.run(10ms);
   CHECK_FALSE(node.engine->is_drained());
   wires.say(heir, Handover{.kind = HandoverKind::ask});

@@ -28,7 +28,7 @@ TEST_CASE("handshake: nodes of unequal rules refuse each other, and both say why
       CHECK(node->logged(unequal.what));
       CHECK(node->stats().refused_handshakes == 1);
       CHECK(node->stats().links_opened == 0);
-      CHECK(node->engine->links().empty());
+      CHECK(node->member().links().empty());
     }
     CHECK(b.dialled.size() == 1);  // and it is tried seldom
     CHECK(wires.get(b, "k") == "-");
@@ -170,7 +170,7 @@ TEST_CASE("handshake: a node that dials itself notices, and tries ever more seld
   a.dialled.clear();
   wires.run(120s);
   CHECK(a.dialled.size() <= 8);
-  CHECK(a.engine->links().empty());
+  CHECK(a.member().links().empty());
   CHECK(a.stats().links_opened == 0);
   CHECK(a.resolving.size() >= 4);
 }
@@ -400,7 +400,7 @@ TEST_CASE("handshake: a second greeting is counted and hung up", "[handshake]") 
   wires.say(stranger, hello_of(wires, a));
   CHECK(stranger.hung_up);
   CHECK(a.stats().rejected_frames == 1);
-  CHECK(a.engine->links().empty());
+  CHECK(a.member().links().empty());
 }
 
 TEST_CASE("handshake: garbage is counted and hung up, before and after greeting", "[handshake]") {
@@ -413,7 +413,7 @@ TEST_CASE("handshake: garbage is counted and hung up, before and after greeting"
       wires.say_bytes(stranger, std::vector<std::byte>(size, std::byte{0xab}));
       CHECK(stranger.hung_up);
       CHECK(a.stats().rejected_frames == 1);
-      CHECK(a.engine->links().empty());
+      CHECK(a.member().links().empty());
     }
   }
 }
@@ -437,7 +437,7 @@ TEST_CASE("handshake: a peer that never speaks is hung up in time", "[handshake]
   CHECK_FALSE(stranger.hung_up);
   wires.run(400ms);
   CHECK(stranger.hung_up);
-  CHECK(a.engine->links().empty());
+  CHECK(a.member().links().empty());
 }
 
 TEST_CASE("handshake: too many silent connections drop their own host's oldest, and keep nobody out",
@@ -492,7 +492,7 @@ TEST_CASE("handshake: silent connections of many hosts are limited in all, and t
         &wires.stranger(a, "10.5." + std::to_string(i / 250) + "." + std::to_string(i % 250) + ":1"));
   CHECK(greedy.hung_up);
   CHECK(std::ranges::none_of(others, &Wires::Stranger::hung_up));
-  CHECK(a.engine->links().size() == most);
+  CHECK(a.member().links().size() == most);
 }
 
 TEST_CASE("handshake: a pong that was never pinged does no harm", "[handshake]") {

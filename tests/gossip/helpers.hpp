@@ -26,8 +26,8 @@ inline void fill(Wires& wires, Wires::Node& node) {
 }
 
 /// The view `node` has of its link to `peer`, if there is one.
-inline std::optional<Engine::LinkView> link_between(const Wires::Node& node, const Wires::Node& peer) {
-  for (const Engine::LinkView& view : node.engine->links()) {
+inline std::optional<LinkView> link_between(const Wires::Node& node, const Wires::Node& peer) {
+  for (const LinkView& view : node.member().links()) {
     if (view.origin == peer.origin() && node.engine->established(view.id)) return view;
   }
   return std::nullopt;

@@ -19,14 +19,14 @@ struct ListedPeer {
     wires.run(10ms);
     const PeerPosition from{hello.origin, "peer", 5};
     wires.act(node, [&](Engine& engine, Now now) {
-      id = engine.begin_listing(now, {&from, 1}, 10, "page:");
+      id = as_member(engine).begin_listing(now, {&from, 1}, 10, "page:");
     });
   }
 
   std::optional<PeerPages> poll_after(Ms time) {
     wires.run(time);
     std::optional<PeerPages> pages;
-    wires.act(node, [&](Engine& engine, Now now) { pages = engine.poll_listing(now, id); });
+    wires.act(node, [&](Engine& engine, Now now) { pages = as_member(engine).poll_listing(now, id); });
     wires.run(10ms);
     return pages;
   }
@@ -60,9 +60,11 @@ TEST_CASE("key lists: the pages of a peer have each key with the prefix, however
   std::multiset<std::string> listed;
   for (std::vector<PeerPosition> next{{holder.store->self(), "holder"}}; !next.empty();) {
     ListingId id{};
-    wires.act(asker, [&](Engine& engine, Now now) { id = engine.begin_listing(now, next, 1000, "page:"); });
+    wires.act(asker, [&](Engine& engine, Now now) {
+      id = as_member(engine).begin_listing(now, next, 1000, "page:");
+    });
     wires.run(100ms);
-    const std::optional<PeerPages> pages = asker.engine->poll_listing(wires.now(asker), id);
+    const std::optional<PeerPages> pages = asker.member().poll_listing(wires.now(asker), id);
     REQUIRE(pages);
     for (const auto& each : pages->entries) listed.insert(each.key);
     next = pages->next;

@@ -117,7 +117,7 @@ class Region {
   }
   void remove_oldest() {
     Wires::Node& old = *members_.front();
-    wires_.act(old, [](Engine& engine, Now at) { engine.drain(at); });
+    wires_.act(old, [](Engine& engine, Now at) { as_member(engine).drain(at); });
     REQUIRE(wires_.run_until([&] { return old.engine->is_drained(); }));
     members_.erase(members_.begin());
     run(load_.rounds_drained);

@@ -28,7 +28,7 @@ TEST_CASE("loops: a node that falls silent has closed its writes also where othe
   auto& off = wires.add(joining({&a, &b}));
   wires.run(5s);
   off.wall_offset = -400ms;
-  while (!off.engine->clock_is_wrong()) {
+  while (!off.engine->gauges().clock_is_wrong) {
     wires.erase(off, "k");
     wires.run(2ms);
     wires.set(a, "k", "v");
@@ -41,7 +41,7 @@ TEST_CASE("loops: a node that falls silent has closed its writes also where othe
   wires.run(20s);
   const auto before = a.stats().resyncs + b.stats().resyncs;
   wires.run(20s);
-  CHECK(off.engine->clock_is_wrong());
+  CHECK(off.engine->gauges().clock_is_wrong);
   CHECK(a.stats().resyncs + b.stats().resyncs == before);
 }
 
@@ -102,7 +102,7 @@ TEST_CASE("loops: a silent node does not dial other regions again and again", "[
   wires.run(20s);
   off.wall_offset = 400ms;
   wires.run(20s);
-  REQUIRE(off.engine->clock_is_wrong());
+  REQUIRE(off.engine->gauges().clock_is_wrong);
   const auto opened = off.stats().links_opened;
   wires.run(60s);
   CHECK(off.stats().links_opened - opened <= 2);

@@ -29,7 +29,7 @@ TEST_CASE("max_ttl: nodes link only if each knows the value of the other", "[max
   setup.engine.follows = follows;
   Wires::Node& second = wires.add(setup, follows ? Wires::Listens::no : Wires::Listens::yes);
   wires.run(2s);
-  CHECK((follows ? first.engine->followers() == 1 : streams(first, second)) == links);
+  CHECK((follows ? first.engine->gauges().followers == 1 : streams(first, second)) == links);
   const auto is_refusal = [&](const Log& log) {
     const char* const remedy = follows ? "set max_ttl to 20000 ms" : "in two deploys";
     return log.severity == Severity::error && log.text.find(remedy) != std::string::npos;

@@ -325,7 +325,7 @@ Ms joining_time(std::uint64_t dead) {
   }
   wires.say(stranger, members);
   wires.run(60s);
-  CHECK(a.engine->links().size() <= geolru::crdt::limits::dials_presumed_dead_max + 2);
+  CHECK(a.member().links().size() <= geolru::crdt::limits::dials_presumed_dead_max + 2);
   auto& c = wires.add(joining({&a}));
   const SteadyMs began = wires.steady;
   CHECK(wires.run_until([&] { return streams(a, c); }, 1s));
@@ -467,7 +467,8 @@ TEST_CASE("membership: of many addresses behind a seed a lone node dials sixteen
   std::vector<Address> addresses;
   for (int i = 1; i <= 60; ++i) addresses.push_back("10.0.0." + std::to_string(i) + ":7400");
   // Accepted connections that say nothing must not use up the dials.
-  for (int silent = GENERATE(0, 16); silent > 0; --silent) (void)engine.accepted(now(), "10.9.9.9:1");
+  for (int silent = GENERATE(0, 16); silent > 0; --silent)
+    (void)as_member(engine).accepted(now(), "10.9.9.9:1");
   wake();
   engine.resolved(now(), "cache.internal:7400", addresses, "");
   wake();

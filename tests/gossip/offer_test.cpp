@@ -165,9 +165,9 @@ TEST_CASE("offers: nor what a node held back when it fell silent", "[anti-entrop
   t.wires.say(*peers[0], Digest{.request = Request::catch_up});
   REQUIRE(t.node.stats().records_held_back == 1);
   run(1s, -7s);
-  REQUIRE(t.node.engine->clock_is_wrong());
+  REQUIRE(t.node.engine->gauges().clock_is_wrong);
   run(4s, 0s);
-  REQUIRE_FALSE(t.node.engine->clock_is_wrong());
+  REQUIRE_FALSE(t.node.engine->gauges().clock_is_wrong);
   REQUIRE(t.records_to(*peers[0]) == 0);
   t.wires.say(*peers[0], Digest{.watermarks = t.node.engine->watermarks(), .request = Request::push});
   CHECK(t.records_to(*peers[0]) == 1);
@@ -272,9 +272,9 @@ TEST_CASE("offers: what comes of a silent member behind a catch-up is sent after
   t.wires.say(other, records);
   REQUIRE(t.wires.get(t.node, "late0") == "v");
 
-  const auto unread = t.node.engine->links();
+  const auto unread = t.node.member().links();
   peer.reads = true;
-  for (const Engine::LinkView& link : unread)
+  for (const LinkView& link : unread)
     t.wires.act(t.node, [&](Engine& engine, Now now) { engine.sent(now, link.id, link.unsent); });
   t.wires.run(1ms);
   REQUIRE(t.records_to(peer) < 31 + late);

@@ -137,5 +137,5 @@ TEST_CASE_METHOD(Dialogue, "origins: full tables of closes and of numbers make r
   catch_node_up(made_up);
   say(Heartbeat{.stream = 1, .watermarks = {{third, now()}}});
   CHECK(closed_at(node, third) == now());
-  CHECK(node.engine->acknowledged({now(), third}).neighbours == 1);
+  CHECK(node.member().acknowledged({now(), third}).neighbours == 1);
 }

@@ -69,10 +69,10 @@ TEST_CASE("own clock: a node waits out a small lead, and then sends its writes w
   b.wall_offset = 0ms;
   wires.act(b, [&](Engine& engine, Now now) { engine.clock_stepped(now, {-lead}); });
   wires.run(lead - 600ms);
-  CHECK(b.engine->clock_is_wrong());
+  CHECK(b.engine->gauges().clock_is_wrong);
   CHECK(wires.get(a, "session") == "in");
   wires.run(2s);
-  CHECK_FALSE(b.engine->clock_is_wrong());
+  CHECK_FALSE(b.engine->gauges().clock_is_wrong);
   CHECK(b.stats().lives_from_nothing == 0);
   CHECK(wires.get(a, "login") == "v");
   CHECK(a.store->peek(a.store->hash("session"))->meta.stamp == logout);

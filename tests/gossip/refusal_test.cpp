@@ -52,11 +52,11 @@ TEST_CASE("refusal: where the peer's clock went back unseen it refuses, and take
   CHECK(b.logged("ahead of this node's clock"));
   CHECK(a.stats().refused_by_peers == 1);
   CHECK(a.logged("too far ahead of its clock"));
-  const auto refusal = b.engine->refusal(b.store->hash("ahead"));
+  const auto refusal = b.member().refusal(b.store->hash("ahead"));
   REQUIRE(refusal);
   CHECK(refusal->version.origin == a.origin());
-  CHECK(refusal->from == b.engine->links().front().peer);
-  CHECK_FALSE(b.engine->refusal(b.store->hash("before")));
+  CHECK(refusal->from == b.member().links().front().peer);
+  CHECK_FALSE(b.member().refusal(b.store->hash("before")));
   wires.run(500ms);
   CHECK(wires.get(b, "ahead") == "v");
   CHECK(b.stats().refused_stamps == 1);

@@ -37,7 +37,7 @@ struct Repeating {
 
   void call(CallRequest request, const Errand& errand = errand::Decide{}) {
     request.id = CallId{++calls};
-    wires.act(follower, [&](Engine& engine, Now at) { engine.delegate(at, request, errand); });
+    wires.act(follower, [&](Engine& engine, Now at) { as_follower(engine).delegate(at, request, errand); });
   }
   void set(std::string_view key, std::string_view value, Ms ttl = hour,
            const crdt::EntryOptions& entry = {}) {
@@ -149,7 +149,8 @@ TEST_CASE("repetition: writes from before the first link beat no later ones, wha
   std::uint64_t id = 0;
   for (const char* key : {"earlier", "later"}) {
     const CallRequest set{CallId{++id}, {.key = key, .value = "mine", .ttl = 60s}};
-    wires.act(follower, [&](Engine& engine, Now at) { engine.delegate(at, set, errand::Set{}); });
+    wires.act(follower,
+              [&](Engine& engine, Now at) { as_follower(engine).delegate(at, set, errand::Set{}); });
   }
   wires.run(10ms);
   wires.set(member, "later", "newer");

@@ -118,7 +118,7 @@ TEST_CASE("resync: a member whose clock is far behind copies what it may, and en
   auto& behind = wires.add(joining({&x, &y}));
   wires.run(180s);
   REQUIRE(behind.logged("resync with"));
-  CHECK(behind.engine->clock_is_wrong());
+  CHECK(behind.engine->gauges().clock_is_wrong);
   CHECK(wires.get(behind, "early") == "v");
   CHECK(wires.get(behind, "ahead") == "-");
   CHECK(closed_at(behind, x.origin()).is_zero());

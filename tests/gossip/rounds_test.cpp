@@ -99,7 +99,8 @@ TEST_CASE_METHOD(Round, "rounds: two waiting claims of a node need one load, and
 
 TEST_CASE_METHOD(Round, "rounds: a claim that is withdrawn is never granted", "[gossip]") {
   const ClaimId id = claim(first);
-  wires.act(first, [&](Engine& engine, Now at) { engine.end_claim(at, first.store->hash("k"), id, {}); });
+  wires.act(first,
+            [&](Engine& engine, Now at) { as_member(engine).end_claim(at, first.store->hash("k"), id, {}); });
   end(holder, {.kind = Kind::nothing});
   end(late, {.kind = Kind::nothing});
   CHECK(first.claimed.size() == 1);

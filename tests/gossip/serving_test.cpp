@@ -26,7 +26,7 @@ struct Served {
     wires.say(odd, hello);
     wires.say(odd, FollowerCall{.errand = errand::Attach{}});
     wires.run(10ms);
-    REQUIRE(member.engine->followers() == 2);
+    REQUIRE(member.engine->gauges().followers == 2);
   }
   void look(std::uint64_t id) {
     wires.say(
@@ -158,7 +158,7 @@ TEST_CASE("serving: a faulty follower loses only its own link", "[follow]") {
     CHECK(fleet.wires.get(fleet.member, "k") == "-");
   }
   CHECK(fleet.odd.hung_up);
-  CHECK(fleet.member.engine->followers() == 1);
+  CHECK(fleet.member.engine->gauges().followers == 1);
   CHECK(fleet.follower.stats().links_lost == 0);
 }
 
@@ -227,7 +227,7 @@ TEST_CASE("serving: large values take turns, which a frozen follower does not ke
   CHECK(answered(2) == 1);
   wires.run(300ms);
   CHECK(answered(1) == 6);
-  CHECK(member.engine->followers() == 6);
+  CHECK(member.engine->gauges().followers == 6);
 }
 
 TEST_CASE("serving: no write of a burst returns before the neighbour has it", "[follow]") {
@@ -238,11 +238,11 @@ TEST_CASE("serving: no write of a burst returns before the neighbour has it", "[
   wires.act(fleet.follower, [&](Engine& engine, Now at) {
     for (std::uint64_t id = 1; id <= writes; ++id) {
       const std::string value = std::to_string(id);
-      engine.delegate(at,
-                      {.id = CallId{id},
-                       .operation = {.key = "k", .value = value, .ttl = hour},
-                       .terms = {.confirms = true}},
-                      errand::Set{});
+      as_follower(engine).delegate(at,
+                                   {.id = CallId{id},
+                                    .operation = {.key = "k", .value = value, .ttl = hour},
+                                    .terms = {.confirms = true}},
+                                   errand::Set{});
     }
   });
   REQUIRE(wires.run_until([&] { return wires.get(fleet.member, "k") == std::to_string(writes); }));
@@ -277,7 +277,7 @@ TEST_CASE("serving: a follower's hits keep their key in a full member, whatever 
   for (int i = 0; i < 500; ++i) {
     wires.set(fleet.member, "new" + std::to_string(i), "v");
     wires.run(10ms);
-    const WallMs time{wires.steady.time_since_epoch() + fleet.follower.engine->member_clock().value()};
+    const WallMs time{wires.steady.time_since_epoch() + fleet.follower.status().member_clock.value()};
     REQUIRE(fleet.follower.store->get("hot", time));
   }
   CHECK(wires.get(fleet.member, "hot") == "v");

@@ -85,12 +85,12 @@ TEST_CASE("skew: a clock that is a little off is nobody's business", "[skew]") {
   for (const int off : {-240, 0, 240}) {
     Trio trio{Ms{off}};
     for (const auto& node : trio.wires.nodes()) {
-      CHECK_FALSE(node->engine->clock_is_wrong());
+      CHECK_FALSE(node->engine->gauges().clock_is_wrong);
       CHECK(node->stats().clock_outlier_times == 0);
     }
-    CHECK(trio.off.engine->clock_offset() >= Ms{-off} - 2ms);
-    CHECK(trio.off.engine->clock_offset() <= Ms{-off} + 2ms);
-    CHECK(std::chrono::abs(trio.a.engine->clock_offset() - Ms{off} / 2) <= 2ms);  // of 0 and that
+    CHECK(trio.off.engine->gauges().clock_offset >= Ms{-off} - 2ms);
+    CHECK(trio.off.engine->gauges().clock_offset <= Ms{-off} + 2ms);
+    CHECK(std::chrono::abs(trio.a.engine->gauges().clock_offset - Ms{off} / 2) <= 2ms);  // of 0 and that
     trio.wires.set(trio.off, "k", "v");
     trio.wires.run(10ms);
     CHECK(trio.wires.get(trio.a, "k") == "v");
@@ -115,11 +115,11 @@ TEST_CASE("skew: what was under way for minutes bounds an offset no closer than 
     wires.run(1s);
   };
   slow(10s, 70s);
-  CHECK(node.engine->clock_offset() == -30s);  // right in the middle between -70 s and 10 s
-  CHECK_FALSE(node.engine->clock_is_wrong());
+  CHECK(node.engine->gauges().clock_offset == -30s);  // right in the middle between -70 s and 10 s
+  CHECK_FALSE(node.engine->gauges().clock_is_wrong);
   slow(70s, 10s);
-  CHECK(node.engine->clock_offset() == 30s);
-  CHECK_FALSE(node.engine->clock_is_wrong());
+  CHECK(node.engine->gauges().clock_offset == 30s);
+  CHECK_FALSE(node.engine->gauges().clock_is_wrong);
 }
 
 // Swarm seed 2321417860: a virtual machine is paused for ten seconds, and its steady clock with it.
@@ -149,23 +149,23 @@ TEST_CASE("skew: a peer with two links has one clock", "[skew]") {
   Wires& wires = clocks.wires;
   const Wires::Node& node = clocks.node;
   clocks.answer(780ms);
-  CHECK_FALSE(node.engine->clock_is_wrong());  // Of two neither can tell.
+  CHECK_FALSE(node.engine->gauges().clock_is_wrong);  // Of two neither can tell.
   CHECK(node.engine->peers_clock(wires.now(node)).peers == 1);
-  CHECK(node.engine->clocks_apart() == 1);
+  CHECK(node.engine->gauges().clocks_apart == 1);
   clocks.link(Origin{78});
   clocks.answer(780ms);
-  CHECK(node.engine->clock_is_wrong());
+  CHECK(node.engine->gauges().clock_is_wrong);
 }
 
 TEST_CASE("skew: a node whose clock is wrong serves, listens and sends nothing", "[skew]") {
   for (const int off : {-10'000, -499, 499, 10'000}) {
     INFO("off by " << off << " ms");
     Trio trio{Ms{off}};
-    CHECK(trio.off.engine->clock_is_wrong());
+    CHECK(trio.off.engine->gauges().clock_is_wrong);
     CHECK(trio.off.stats().clock_outlier_times == 1);
     CHECK(trio.off.logged("the clock is right"));
-    CHECK_FALSE(trio.a.engine->clock_is_wrong());
-    CHECK_FALSE(trio.b.engine->clock_is_wrong());
+    CHECK_FALSE(trio.a.engine->gauges().clock_is_wrong);
+    CHECK_FALSE(trio.b.engine->gauges().clock_is_wrong);
     trio.wires.set(trio.off, "own", "v");
     trio.wires.set(trio.a, "theirs", "v");
     trio.wires.run(2s);
@@ -190,8 +190,8 @@ TEST_CASE("skew: a clock at the edge of the drift makes no honest node refuse an
     CHECK(trio.refusals() == before);
     CHECK(trio.wires.get(trio.b, "k198") == "v");
     CHECK(trio.wires.get(trio.a, "k199") == "v");
-    CHECK_FALSE(trio.a.engine->clock_is_wrong());
-    CHECK_FALSE(trio.b.engine->clock_is_wrong());
+    CHECK_FALSE(trio.a.engine->gauges().clock_is_wrong);
+    CHECK_FALSE(trio.b.engine->gauges().clock_is_wrong);
   }
 }
 
@@ -205,7 +205,7 @@ TEST_CASE("skew: after a lead of over 10 s the node begins from nothing, and its
   CHECK(trio.wires.get(trio.off, "contested") == "from the future");
   const Origin before = trio.off.origin();
   trio.off.wall_offset = 0ms;
-  CHECK(trio.wires.run_until([&] { return !trio.off.engine->clock_is_wrong(); }, 10s));
+  CHECK(trio.wires.run_until([&] { return !trio.off.engine->gauges().clock_is_wrong; }, 10s));
   CHECK(trio.off.origin() != before);
   CHECK(trio.wires.run_until([&] { return trio.wires.get(trio.off, "contested") == "honest"; }, 5s));
   CHECK(trio.wires.get(trio.off, "own") == "-");
@@ -220,13 +220,13 @@ TEST_CASE("skew: a node that was outvoted keeps what it holds, and sends what it
   trio.wires.run(1s);
   // The clocks of the two others are wrong; the one that is right is the outlier.
   trio.a.wall_offset = trio.b.wall_offset = -10s;
-  REQUIRE(trio.wires.run_until([&] { return trio.off.engine->clock_is_wrong(); }, 30s));
+  REQUIRE(trio.wires.run_until([&] { return trio.off.engine->gauges().clock_is_wrong; }, 30s));
   trio.wires.set(trio.off, "meanwhile", "v");
   trio.wires.run(1s);
   CHECK(trio.wires.get(trio.a, "meanwhile") == "-");
   const Origin origin = trio.off.origin();
   trio.a.wall_offset = trio.b.wall_offset = 0ms;
-  CHECK(trio.wires.run_until([&] { return !trio.off.engine->clock_is_wrong(); }, 10s));
+  CHECK(trio.wires.run_until([&] { return !trio.off.engine->gauges().clock_is_wrong; }, 10s));
   CHECK(trio.off.origin() == origin);
   CHECK(trio.off.stats().lives_from_nothing == 0);
   CHECK(trio.wires.get(trio.off, "before") == "v");
@@ -247,7 +247,7 @@ TEST_CASE("skew: a node that falls silent holds all that it wrote, and resyncs w
   wires.run(5s);
   off.wall_offset = -10s;
   int writes = 0;
-  while (!off.engine->clock_is_wrong()) {
+  while (!off.engine->gauges().clock_is_wrong) {
     wires.set(off, "k" + std::to_string(++writes), "v");
     wires.run(1ms);
     REQUIRE(writes < 10'000);
@@ -259,7 +259,7 @@ TEST_CASE("skew: a node that falls silent holds all that it wrote, and resyncs w
   const auto before = a.stats().resyncs + b.stats().resyncs;
   wires.run(20s);
   CHECK(a.stats().resyncs + b.stats().resyncs == before);
-  CHECK(off.engine->clock_is_wrong());
+  CHECK(off.engine->gauges().clock_is_wrong);
 }
 
 // The same seed: by half of a long round trip its clock seemed to be off by more than half the drift for ever.
@@ -267,13 +267,13 @@ TEST_CASE("skew: a clock is right again where no round trip shows it wrong, howe
           "[skew]") {
   ToldClocks clocks{{Origin{77}, Origin{78}}};
   clocks.answer(3s, 10ms);
-  REQUIRE(clocks.node.engine->clock_is_wrong());
+  REQUIRE(clocks.node.engine->gauges().clock_is_wrong);
   for (int i = 0; i < 4; ++i) clocks.answer(0ms, 600ms);
-  CHECK_FALSE(clocks.node.engine->clock_is_wrong());
+  CHECK_FALSE(clocks.node.engine->gauges().clock_is_wrong);
   for (int i = 0; i < 4; ++i) clocks.answer(260ms, 10ms);
-  CHECK(clocks.node.engine->clock_is_wrong());
+  CHECK(clocks.node.engine->gauges().clock_is_wrong);
   for (int i = 0; i < 4; ++i) clocks.answer(260ms, 10ms);
-  CHECK(clocks.node.engine->clock_is_wrong());
+  CHECK(clocks.node.engine->gauges().clock_is_wrong);
 }
 
 TEST_CASE("skew: an outlier sends no stamp of its own that is later than its last before", "[skew]") {
@@ -281,7 +281,7 @@ TEST_CASE("skew: an outlier sends no stamp of its own that is later than its las
   trio.wires.run(5s);
   trio.off.wall_offset = 400ms;
   trio.wires.run(2s);
-  REQUIRE(trio.off.engine->clock_is_wrong());
+  REQUIRE(trio.off.engine->gauges().clock_is_wrong);
   const Hlc last = closed_at(trio.a, trio.off.origin());
   const auto before = trio.wires.arrivals.size();
   trio.wires.set(trio.off, "k", "v");
@@ -331,13 +331,13 @@ TEST_CASE("apart: two clocks apart cost nothing, say so, and the writes come whe
     CHECK(a.stats().catch_ups + b.stats().catch_ups <= 4);
     CHECK(b.stats().refused_stamps == 0);
     for (const Wires::Node* node : {&a, &b}) {
-      CHECK_FALSE(node->engine->clock_is_wrong());
-      CHECK(node->engine->clocks_apart() == 1);
+      CHECK_FALSE(node->engine->gauges().clock_is_wrong);
+      CHECK(node->engine->gauges().clocks_apart == 1);
       CHECK(node->logged("writes from"));
       const auto lines = std::ranges::count_if(
           node->logs, [](const Log& log) { return log.text.find("writes from") != std::string::npos; });
       CHECK(lines <= 2);  // once a minute
-      CHECK(std::chrono::abs(node->engine->clock_offset() + (node == &a ? ahead : -ahead)) <= 2ms);
+      CHECK(std::chrono::abs(node->engine->gauges().clock_offset + (node == &a ? ahead : -ahead)) <= 2ms);
     }
     // Everything that is admissible by now is closed, and the rest is counted as time passes; but not where the clocks are
     // so far apart that one side forgets what lives on the other.
@@ -368,8 +368,8 @@ TEST_CASE("apart: two clocks that are moved together while both write find each 
     write_for(1s);
     a.wall_offset = b.wall_offset = by;
     write_for(6s);
-    CHECK(a.engine->clocks_apart() == 0);
-    CHECK(b.engine->clocks_apart() == 0);
+    CHECK(a.engine->gauges().clocks_apart == 0);
+    CHECK(b.engine->gauges().clocks_apart == 0);
     wires.set(a, "of a", "2");
     wires.set(b, "of b", "2");
     wires.run(1s);
@@ -392,7 +392,7 @@ TEST_CASE("skew: one that is silent is no ingress", "[skew]") {
   REQUIRE(chosen != nullptr);
   chosen->wall_offset = 400ms;
   wires.run(5s);
-  CHECK(chosen->engine->clock_is_wrong());
+  CHECK(chosen->engine->gauges().clock_is_wrong);
   CHECK_FALSE(streams_to(writer, *chosen));
   wires.set(writer, "k", "v");
   wires.run(10ms);
@@ -409,13 +409,13 @@ TEST_CASE("skew: a life that begins as an outlier is no member, and is sent all 
   wires.run(5s);
   far.wall_offset = -400ms;
   wires.run(5s);
-  REQUIRE(far.engine->clock_is_wrong());
+  REQUIRE(far.engine->gauges().clock_is_wrong);
   far.store->set("ahead", "v", hour, wires.wall(far) + 11s);
   far.wall_offset = -2s;
   wires.act(far, [](Engine& engine, Now now) { engine.clock_stepped(now, {-1'600ms}); });
   wires.run(10s);
   REQUIRE(far.stats().lives_from_nothing == 1);
-  REQUIRE(far.engine->clock_is_wrong());
+  REQUIRE(far.engine->gauges().clock_is_wrong);
   wires.set(a, "k", "v");
   wires.run(5s);
   CHECK(wires.get(far, "k") == "v");
@@ -439,10 +439,10 @@ TEST_CASE("skew: a clock is found wrong also where neither side can close anythi
   for (Wires::Node* node : {&a, &b}) wires.cut(off, *node);
   off.wall_offset = 2 * hour;
   erase_for(1s);
-  CHECK_FALSE(off.engine->clock_is_wrong());
+  CHECK_FALSE(off.engine->gauges().clock_is_wrong);
   wires.heal();
   erase_for(10s);
-  CHECK(off.engine->clock_is_wrong());
+  CHECK(off.engine->gauges().clock_is_wrong);
   CHECK(off.stats().clock_outlier_times == 1);
 }
 
@@ -479,13 +479,13 @@ TEST_CASE("skew: the silence lasts while writes are stamped more than one drift 
   Wires::Node& node = clocks.node;
   clocks.answer(-900ms);
   clocks.answer(0ms);
-  REQUIRE(node.engine->clock_is_wrong());
-  for (int i = 0; i < 30 && node.engine->clock_is_wrong(); ++i) {
+  REQUIRE(node.engine->gauges().clock_is_wrong);
+  for (int i = 0; i < 30 && node.engine->gauges().clock_is_wrong; ++i) {
     node.store->set("k", "v", hour, wires.wall(node) + ahead);
     wires.run(100ms);
   }
-  CHECK(node.engine->clock_is_wrong() == (ahead == 900ms));
+  CHECK(node.engine->gauges().clock_is_wrong == (ahead == 900ms));
   wires.run(600ms);
-  CHECK_FALSE(node.engine->clock_is_wrong());
+  CHECK_FALSE(node.engine->gauges().clock_is_wrong);
   CHECK(wires.get(node, "k") == "v");
 }

@@ -197,25 +197,25 @@ TEST_CASE("stream: acknowledgements come with the peer's closes, and at once whe
   settle_to(wires, a, b);
   settle(wires, a, near);
   const auto unhurried = wires.set(a, "k", "v");
-  CHECK(a.engine->acknowledged(unhurried).regions == 0);
-  CHECK(wires.run_until([&] { return a.engine->acknowledged(unhurried).regions == 1; }, 1'500ms));
+  CHECK(a.member().acknowledged(unhurried).regions == 0);
+  CHECK(wires.run_until([&] { return a.member().acknowledged(unhurried).regions == 1; }, 1'500ms));
 
   for (int i = 0; i < 20; ++i) {
     wires.run(53ms);
     const auto hurried = wires.set(a, "k", "v");
-    REQUIRE(a.engine->acknowledged(hurried).regions == 0);
-    REQUIRE(a.engine->acknowledged(hurried).neighbours == 0);
+    REQUIRE(a.member().acknowledged(hurried).regions == 0);
+    REQUIRE(a.member().acknowledged(hurried).neighbours == 0);
     wires.expedite(a);
     wires.run(2 * wires.latency);
-    REQUIRE(a.engine->acknowledged(hurried).regions == 1);  // its own region does not count
-    REQUIRE(a.engine->acknowledged(hurried).neighbours == 1);
+    REQUIRE(a.member().acknowledged(hurried).regions == 1);  // its own region does not count
+    REQUIRE(a.member().acknowledged(hurried).neighbours == 1);
   }
 
   wires.cut(a, b);
   const auto unheard = wires.set(a, "k", "v");
   wires.expedite(a);
   wires.run(5s);
-  CHECK(a.engine->acknowledged(unheard).regions == 0);
+  CHECK(a.member().acknowledged(unheard).regions == 0);
 }
 
 TEST_CASE("stream: after a short cut only what changed is sent", "[stream]") {

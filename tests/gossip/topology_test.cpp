@@ -98,7 +98,7 @@ TEST_CASE("topology: a node links with its own region and few nodes elsewhere", 
       std::size_t near = 0;
       for (const Wires::Node* other : region) near += other != node && link_between(*node, *other) ? 1 : 0;
       CHECK(near == 9);
-      far += node->engine->links().size() - near;
+      far += node->member().links().size() - near;
     }
   }
   CHECK(far <= 30 * 2 * 2);  // each chooses two and, on average, is chosen by two
@@ -111,8 +111,8 @@ TEST_CASE("topology: relayed writes are closed over and acknowledged like the re
   const auto written = wires.set(writer, "k", "v");
   wires.run(1s);
   for (const Wires::Node* node : regions[1]) CHECK(closed_at(*node, writer.origin()) > written.hlc);
-  CHECK(writer.engine->acknowledged(written).regions == 1);
-  CHECK(writer.engine->acknowledged(written).neighbours == 2);
+  CHECK(writer.member().acknowledged(written).regions == 1);
+  CHECK(writer.member().acknowledged(written).neighbours == 2);
 }
 
 TEST_CASE("topology: when an ingress is lost the next one takes over, and nothing is closed over unseen",

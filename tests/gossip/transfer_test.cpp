@@ -370,7 +370,7 @@ TEST_CASE("large: a peer that asks for pieces and reads nothing costs no more th
   const KeyVersion wanted{node.store->hash("k"), {written.hlc, written.origin}};
   for (std::uint32_t i = 0; i < 100'000; ++i)
     wires.say(peer.peer, ChunkRequest{wanted, i % 60 * 65'536, true});
-  CHECK(node.engine->links().front().unsent < 4 * chunk);
+  CHECK(node.member().links().front().unsent < 4 * chunk);
 }
 
 TEST_CASE("large: pieces that came are not given up for a value of which none came", "[large]") {

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "crdt/store/store.hpp"
+#include "gossip/member_engine.hpp"
 #include "gossip/transport/loop.hpp"
 #include "tests/support/catch.hpp"
 
@@ -121,14 +122,14 @@ struct Node {
   }
   std::size_t links() {
     std::size_t count = 0;
-    loop.with_engine([&](Engine& engine, Now) { count = engine.links().size(); });
+    loop.with_engine([&](Engine& engine, Now) { count = as_member(engine).links().size(); });
     return count;
   }
   /// Links over which both sides stream and have caught up.
   std::size_t live_links() {
     std::size_t count = 0;
     loop.with_engine([&](Engine& engine, Now) {
-      for (const auto& link : engine.links()) count += link.live_in && link.live_out ? 1 : 0;
+      for (const auto& link : as_member(engine).links()) count += link.live_in && link.live_out ? 1 : 0;
     });
     return count;
   }

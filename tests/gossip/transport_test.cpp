@@ -164,7 +164,7 @@ TEST_CASE("transport: a peer that reads nothing costs a window, and close does n
   std::size_t unsent_max = 0;
   const auto has_unsent = [&] {
     a.loop.with_engine([&](Engine& engine, Now) {
-      for (const auto& link : engine.links()) unsent_max = std::max(unsent_max, link.unsent);
+      for (const auto& link : as_member(engine).links()) unsent_max = std::max(unsent_max, link.unsent);
     });
     return unsent_max > 0;
   };

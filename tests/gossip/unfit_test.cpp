@@ -91,7 +91,7 @@ TEST_CASE("unfit: a wrong clock sends a member aside only beside a good neighbou
   auto& node = *cluster.eu[1];
   node.wall_offset = 2s;
   wires.run(4s);
-  REQUIRE(node.engine->clock_is_wrong());
+  REQUIRE(node.engine->gauges().clock_is_wrong);
   CHECK(is_aside(wires, node) == do_neighbours_serve);
   CHECK(fitness_of(wires, node).warm);
   CHECK_FALSE(is_aside(wires, *cluster.eu[0]));

@@ -42,7 +42,7 @@ TEST_CASE("flush: a member that may be older prevents it, also once its region i
   auto& node = wires.add();
   auto& far = wires.add(in_region("far", joining({&node})));
   settle(wires, node, far);
-  const auto may_flush = [&] { return node.engine->may_flush(wires.now(node)); };
+  const auto may_flush = [&] { return node.member().may_flush(wires.now(node)); };
   CHECK(may_flush());
   auto& relay = wires.stranger(node);
   wires.say(relay, hello_of(wires, node));
@@ -74,7 +74,7 @@ TEST_CASE("flush: it counts as forgotten only beside an older member, whose stre
   wires.say(peer, hello);
   wires.say(peer, Digest{.request = Request::catch_up});
   if (links_first) flush();
-  CHECK(node.engine->may_flush(wires.now(node)) == (!is_older || links_first));
+  CHECK(node.member().may_flush(wires.now(node)) == (!is_older || links_first));
   CHECK(node.store->gc_horizons().empty() == !is_older);
   CHECK(peer.hung_up == (is_older && links_first));
   CHECK(takes_ask(peer, Request::stopped) == (is_older && !links_first));

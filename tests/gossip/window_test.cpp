@@ -10,7 +10,7 @@ namespace {
 constexpr int asks = 100'000;
 
 std::size_t unsent(const Wires::Node& node, LinkId link) {
-  for (const Engine::LinkView& view : node.engine->links()) {
+  for (const LinkView& view : node.member().links()) {
     if (view.id == link) return view.unsent;
   }
   return 0;
@@ -18,7 +18,7 @@ std::size_t unsent(const Wires::Node& node, LinkId link) {
 
 std::size_t unsent(const Wires::Node& node) {
   std::size_t sum = 0;
-  for (const Engine::LinkView& view : node.engine->links()) sum += view.unsent;
+  for (const LinkView& view : node.member().links()) sum += view.unsent;
   return sum;
 }
 

@@ -17,7 +17,8 @@
 #include <vector>
 
 #include "crdt/store/store.hpp"
-#include "gossip/engine.hpp"
+#include "gossip/follower_engine.hpp"
+#include "gossip/member_engine.hpp"
 #include "gossip/wire/codec.hpp"
 
 namespace geolru::gossip {
@@ -63,6 +64,9 @@ class Wires {
     [[nodiscard]] std::string address() const { return host + ":7400"; }
     [[nodiscard]] std::string socket_host() const { return private_host.empty() ? host : private_host; }
     [[nodiscard]] Origin origin() const { return store->self(); }
+    [[nodiscard]] MemberEngine& member() const { return as_member(*engine); }
+    /// Only the fields that do not depend on the time are meaningful.
+    [[nodiscard]] NodeStatus status() const { return engine->status({}); }
     [[nodiscard]] const EngineStats& stats() const { return engine->stats(); }
   };
 
@@ -152,7 +156,7 @@ class Wires {
   /// A reader wants to load a key.
   ClaimId claim(Node& node, std::string_view key) {
     const ClaimId id{++node.claims};
-    act(node, [&](Engine& engine, Now at) { engine.claim(at, node.store->hash(key), id); });
+    act(node, [&](Engine& engine, Now at) { as_member(engine).claim(at, node.store->hash(key), id); });
     return id;
   }
   /// Ends the claim that was granted last.
@@ -161,7 +165,8 @@ class Wires {
     for (const Claimed& each : node.claimed) {
       if (each.answer == Claimed::Answer::granted && each.hash == node.store->hash(key)) id = each.id;
     }
-    act(node, [&](Engine& engine, Now at) { engine.end_claim(at, node.store->hash(key), id, result); });
+    act(node,
+        [&](Engine& engine, Now at) { as_member(engine).end_claim(at, node.store->hash(key), id, result); });
   }
 
   // -- Time --------------------------------------------------------------------------------------------
@@ -238,7 +243,7 @@ class Wires {
     strangers_.push_back(std::make_unique<Stranger>());
     Stranger& stranger = *strangers_.back();
     stranger.node = &node;
-    stranger.link = node.engine->accepted(now(node), from);
+    stranger.link = node.member().accepted(now(node), from);
     drain(node);
     return stranger;
   }
@@ -327,7 +332,7 @@ class Wires {
     const std::string source = proxy_hosts.contains(dial.address) ? proxy_hosts[dial.address] : node.host;
     Wire& wire = wires_[next_wire_++];
     wire.ends[0] = {from, dial.link};
-    wire.ends[1] = {(*peer)->index, (*peer)->engine->accepted(now(**peer), source + ":50000")};
+    wire.ends[1] = {(*peer)->index, (*peer)->member().accepted(now(**peer), source + ":50000")};
     (*peer)->engine->bound_to(wire.ends[1].link, (*peer)->socket_host() + ":7400");
     node.engine->bound_to(dial.link, node.socket_host() + ":50000");
     drain(**peer);

@@ -58,14 +58,14 @@ TEST_CASE("zones: a follower prefers its own zone, and leaves it only while that
   std::vector<Wires::Node*> followers(6);
   for (Wires::Node*& follower : followers) follower = &region.wires.add(setup, Wires::Listens::no);
   region.wires.run(2s);
-  CHECK(region.members[0]->engine->followers() == followers.size());
+  CHECK(region.members[0]->engine->gauges().followers == followers.size());
   for (const Wires::Node* follower : followers) region.wires.cut(*follower, *region.members[0]);
   region.wires.run(15s);
   for (const Wires::Node* follower : followers)
     CHECK(follower->engine->is_ready(region.wires.now(*follower)));
   region.wires.heal();
   region.wires.run(15s);
-  CHECK(region.members[0]->engine->followers() == followers.size());
+  CHECK(region.members[0]->engine->gauges().followers == followers.size());
   for (const MemberView& view : followers[0]->engine->members(region.wires.now(*followers[0])))
     CHECK(view.zone.size() == 1);
 }

@@ -13,6 +13,7 @@
 
 #include <geolru/cache.hpp>
 
+#include "gossip/member_engine.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 
@@ -116,8 +117,8 @@ class Neighbours {
   bool is_linked(Cache& cache) const {
     bool is = false;
     Inspector::loop(cache).with_engine([&](gossip::Engine& engine, gossip::Now) {
-      const auto links = engine.links();
-      is = engine.owners().size() == nodes_.size() && links.size() == nodes_.size() - 1 &&
+      const auto links = as_member(engine).links();
+      is = as_member(engine).owners().size() == nodes_.size() && links.size() == nodes_.size() - 1 &&
            std::ranges::all_of(links, [](const auto& link) { return link.live_in && link.live_out; });
     });
     return is;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "crdt/limits.hpp"
+#include "gossip/member_engine.hpp"
 #include "lib/cache_impl.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
@@ -287,7 +288,7 @@ TEST_CASE("load many: more than a peer gives at a time is fetched in rounds", "[
   REQUIRE(eventually([&] {
     bool is_idle = false;
     Inspector::loop(east).with_engine([&](gossip::Engine& engine, gossip::Now) {
-      is_idle = std::ranges::all_of(engine.links(),
+      is_idle = std::ranges::all_of(as_member(engine).links(),
                                     [](const auto& link) { return link.live_out && link.unsent == 0; });
     });
     return is_idle;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "gossip/liveness/silence.hpp"
+#include "gossip/member_engine.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 
@@ -46,8 +47,8 @@ class Region {
   static bool is_one_of(Cache& cache, std::size_t count) {
     bool is = false;
     Inspector::loop(cache).with_engine([&](gossip::Engine& engine, gossip::Now) {
-      const auto links = engine.links();
-      is = engine.owners().size() == count && links.size() == count - 1 &&
+      const auto links = as_member(engine).links();
+      is = as_member(engine).owners().size() == count && links.size() == count - 1 &&
            std::ranges::all_of(links, [](const auto& link) { return link.live_in && link.live_out; });
     });
     return is;

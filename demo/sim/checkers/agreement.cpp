@@ -8,7 +8,7 @@
 namespace geolru::sim {
 
 bool Checker::is_outvoted(NodeId node) const {
-  if (!world_.engine(node).clock_is_wrong()) return false;
+  if (!world_.engine(node).gauges().clock_is_wrong) return false;
   std::vector<WallMs> others;
   for (const NodeId other : world_.members_up()) {
     if (other != node) others.push_back(world_.wall(other));

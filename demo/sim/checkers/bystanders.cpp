@@ -153,7 +153,7 @@ std::optional<Bystanders::Fate> Bystanders::fate_by(const FollowerWrites::Call& 
 Bystanders::View Bystanders::view_of(NodeId node) const {
   const gossip::Engine& engine = world_.engine(node);
   return {world_.now(), engine.stats().values_dropped_by_resync, engine.stats().lives_from_nothing,
-          engine.withheld_up_to(), engine.watermarks().size() > 1};
+          engine.gauges().withheld_up_to, engine.watermarks().size() > 1};
 }
 
 /// Looks in the very step of each event that may excuse a loss, so that the event excuses no later loss.
@@ -191,7 +191,7 @@ bool Bystanders::note_holder(NodeId node, Watch& watch) {
   if (!world_.up(node) || !(faults_.has_room(store) || store.key_rules.keeps(watch.set.key))) return false;
   const auto held = world_.store(node).peek(watch.set.hash);
   if (!held || !held->block || held->meta.version() != watch.set.version()) return false;
-  const bool is_withheld = held->meta.as_of <= world_.engine(node).withheld_up_to();
+  const bool is_withheld = held->meta.as_of <= world_.engine(node).gauges().withheld_up_to;
   if (!is_withheld && !world_.store(node).serves(*held, world_.wall(node))) return false;
   watch.holders[node] = is_withheld;
   if (!std::exchange(watch.was_held, true)) ++held_;

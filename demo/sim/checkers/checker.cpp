@@ -171,7 +171,8 @@ void Checker::note_clock_faults() {
 /// The limit of 10 s comes from docs/reference/guarantees.md, and not from the engine under test.
 bool Checker::waits_out_lead(NodeId node) const {
   const Ms lead = world_.store(node).clock().ahead_of(world_.wall(node));
-  return lead > world_.store(node).options().max_drift && lead <= 10s && world_.engine(node).clock_is_wrong();
+  return lead > world_.store(node).options().max_drift && lead <= 10s &&
+         world_.engine(node).gauges().clock_is_wrong;
 }
 
 /// A node whose stamps lead its wall time by more than 2 × `max_drift` restarts or waits the lead out. So once

@@ -16,7 +16,7 @@ void GuestChecker::delivering(NodeId to, NodeId, const gossip::Received* receive
 void GuestChecker::stepped(NodeId node) {
   if (!world_.follows(node)) return;
   Search& search = searches_[node];
-  const std::string host{world_.engine(node).host_region()};
+  const std::string host{world_.status(node).host_region};
   if (world_.engine(node).is_ready(world_.now_at(node))) search.declined.clear();
   if (std::exchange(search.is_guest, !host.empty()) || host.empty()) return;
   ++moves_;

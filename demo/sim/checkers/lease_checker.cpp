@@ -106,10 +106,10 @@ void LeaseChecker::crashing(NodeId node) {
 /// names no owners, but it has leases too.
 std::vector<Origin> LeaseChecker::grantors(NodeId node) const {
   const gossip::Engine& engine = world_.engine(node);
-  std::vector<Origin> members = engine.owners();
+  std::vector<Origin> members = world_.owners(node);
   if (!members.empty() || engine.health(world_.now_at(node)).joining) return members;
   std::set<Origin> linked{world_.store(node).self()};
-  for (const gossip::Engine::LinkView& link : engine.links()) {
+  for (const gossip::LinkView& link : world_.links(node)) {
     const auto peer = world_.network().peer(node, link.id);
     if (link.live_in && link.live_out && peer && world_.region(*peer) == world_.region(node))
       linked.insert(link.origin);

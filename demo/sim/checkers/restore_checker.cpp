@@ -55,7 +55,8 @@ void RestoreChecker::note_settled(std::optional<NodeId> without) {
 const RestoreChecker::Downtime* RestoreChecker::withheld_by(NodeId node) const {
   const auto found = downtimes_.find(node);
   if (found == downtimes_.end()) return nullptr;
-  const auto last = std::ranges::find(found->second, world_.engine(node).withheld_up_to(), &Downtime::closed);
+  const auto last =
+      std::ranges::find(found->second, world_.engine(node).gauges().withheld_up_to, &Downtime::closed);
   return last == found->second.end() ? nullptr : &*last;
 }
 
@@ -63,7 +64,7 @@ void RestoreChecker::stepped(NodeId node) {
   const auto found = downtimes_.find(node);
   if (found == downtimes_.end()) return;
   std::vector<Downtime>& all = found->second;
-  for (; !all.empty() && all.back().closed > world_.engine(node).withheld_up_to(); all.pop_back())
+  for (; !all.empty() && all.back().closed > world_.engine(node).gauges().withheld_up_to; all.pop_back())
     check_released(node, all.back());
   if (all.empty()) {
     downtimes_.erase(found);
@@ -78,7 +79,7 @@ void RestoreChecker::check_need(NodeId node, Downtime& downtime) {
     if (world_.up(peer) && world_.wall(peer) - world_.wall(node) > world_.store(node).options().max_drift)
       downtime.witnesses.erase(world_.store(peer).self());
   }
-  const bool follows = std::ranges::any_of(world_.engine(node).links(), [&](const auto& link) {
+  const bool follows = std::ranges::any_of(world_.links(node), [&](const auto& link) {
     return link.live_in && downtime.witnesses.contains(link.origin);
   });
   downtime.followed_since =

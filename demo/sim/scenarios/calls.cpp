@@ -72,7 +72,7 @@ CheckOutcome check_calls(std::uint64_t seed, std::ostream* out) {
   await_whole_regions(world);
   // The capacity of a draining node does not count.
   for (NodeId node = 0; is_full && node < world.size(); ++node) {
-    if (std::ranges::count(world.engine(node).owners(), world.store(node).self()) == 0) restart(node);
+    if (std::ranges::count(world.owners(node), world.store(node).self()) == 0) restart(node);
   }
   world.pass(4s);  // Nodes wait for a silent neighbour for up to 3 s.
 

@@ -147,7 +147,7 @@ void Cluster::ends_calls_within(Us time) {
 
 std::vector<NodeId> Cluster::quarantined() {
   std::vector<NodeId> nodes = world_.members_up();
-  std::erase_if(nodes, [this](NodeId node) { return !world_.engine(node).clock_is_wrong(); });
+  std::erase_if(nodes, [this](NodeId node) { return !world_.engine(node).gauges().clock_is_wrong; });
   return nodes;
 }
 

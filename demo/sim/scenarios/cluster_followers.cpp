@@ -49,7 +49,8 @@ void Cluster::settles_followers_within(Us time) {
   const auto unsettled = [&]() -> std::optional<NodeId> {
     for (NodeId node = world_.size(); node < world_.size_with_followers(); ++node) {
       const gossip::Engine& engine = world_.engine(node);
-      if (!engine.is_ready(world_.now_at(node)) || !engine.is_drained() || !engine.host_region().empty())
+      if (!engine.is_ready(world_.now_at(node)) || !engine.is_drained() ||
+          !world_.status(node).host_region.empty())
         return node;
     }
     return std::nullopt;

@@ -15,7 +15,7 @@ bool is_served_at(World& world, NodeId node, const crdt::Meta& meta) {
 
 /// Returns the records of the keys that `node` owns, if its region divides them.
 std::vector<crdt::Meta> owned_by(World& world, NodeId node, const Faults& faults) {
-  const std::vector<Origin> origins = world.engine(node).owners();
+  const std::vector<Origin> origins = world.owners(node);
   const bool has_old_member = std::ranges::any_of(world.members_up(), [&](NodeId each) {
     return world.region(each) == world.region(node) &&
            world.spec(each).protocol < gossip::protocol_version_of_zones;

@@ -32,7 +32,7 @@ class Freeze {
     const NodeId frozen = random_.below(world_.size());
     // The frozen node has calls under way too, on the keys that others decide.
     for (unsigned i = rounds; i < 2 * rounds; ++i) {
-      if (!world_.engine(frozen).decides(world_.hash(token(i)))) take_everywhere(token(i));
+      if (!world_.decides(frozen, world_.hash(token(i)))) take_everywhere(token(i));
     }
     const Us length{random_.pick({1, 3, 4, 5, 12}) * random_.between(700'000, 1'000'000)};
     world_.happened(world_.name(frozen) + " is frozen");

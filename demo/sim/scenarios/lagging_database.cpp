@@ -146,8 +146,9 @@ class DatabaseCheck final : public Watcher {
 
   [[nodiscard]] RowLoad describe_load(NodeId node, std::size_t row) {
     crdt::Store& store = world_.store(node);
-    Hlc floor = std::max({world_.version_at(node, world_.hash(key_of(row))).as_of,
-                          world_.engine(node).withheld_up_to(), store.tag_erased_at(store.tag(tag_of(row)))});
+    Hlc floor =
+        std::max({world_.version_at(node, world_.hash(key_of(row))).as_of,
+                  world_.engine(node).gauges().withheld_up_to, store.tag_erased_at(store.tag(tag_of(row)))});
     for (const auto& [origin, gc_horizon] : store.gc_horizons()) floor = std::max(floor, gc_horizon);
     RowLoad load{.began = world_.now(),
                  .source = database_.time_of(world_.region(node), world_.now()),

@@ -34,7 +34,7 @@ std::uint64_t check_late_joiner(const Faults& shape, std::ostream* out) {
   world.pass(3s + 8 * way);
 
   std::vector<std::pair<NodeId, Stamp>> writes;
-  for (const gossip::Engine::LinkView& link : world.engine(joiner).links()) {
+  for (const gossip::LinkView& link : world.links(joiner)) {
     if (const std::optional<NodeId> from = world.member_of(link.origin))
       writes.emplace_back(*from, world.set(*from, "w" + std::to_string(*from), calm.max_ttl));
   }

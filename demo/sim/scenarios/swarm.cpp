@@ -278,7 +278,7 @@ void check_only_outliers_flap(Cluster& cluster, const std::vector<gossip::Engine
       does_any_flap = true;
       if (!checker.may_be_outvoted(node))
         checker.fail("Agreement", node, "it keeps falling silent, though no two clocks can outvote it");
-    } else if (world.engine(node).clock_is_wrong() && !checker.is_outvoted(node)) {
+    } else if (world.engine(node).gauges().clock_is_wrong && !checker.is_outvoted(node)) {
       checker.fail("Agreement", node, "it stays silent, though the other clocks do not outvote it");
     }
   }

@@ -12,12 +12,13 @@ bool are_regions_whole(World& world) {
   for (NodeId node = 0; node < world.size_with_followers(); ++node) {
     if (!world.up(node) || world.leaving(node)) return false;
     const Health health = world.engine(node).health(world.now_at(node));
-    if (!health.warm || !health.caught_up || !world.engine(node).withheld_up_to().is_zero()) return false;
+    if (!health.warm || !health.caught_up || !world.engine(node).gauges().withheld_up_to.is_zero())
+      return false;
   }
   for (NodeId node = 0; node < world.size(); ++node) {
-    const auto links = world.engine(node).links();
+    const auto links = world.links(node);
     for (NodeId other = 0; other < world.size(); ++other) {
-      const auto leads_there = [&](const gossip::Engine::LinkView& link) {
+      const auto leads_there = [&](const gossip::LinkView& link) {
         return link.origin == world.store(other).self() && (link.live_in || !world.spec(other).dialable);
       };
       if (other != node && world.region(other) == world.region(node) &&

@@ -229,7 +229,7 @@ void CallUsers::write_confirmed(NodeId node) {
 void CallUsers::check_confirmed(NodeId node, const std::string& key, const Stamp& write) {
   if (!world_.spec(node).dialable)
     return;  // Such a node waits only for the neighbour that relays its writes.
-  for (const gossip::Engine::LinkView& link : world_.engine(node).links()) {
+  for (const gossip::LinkView& link : world_.links(node)) {
     const std::optional<NodeId> other = world_.member_of(link.origin);
     if (!other || world_.region(*other) != world_.region(node)) continue;
     crdt::Store& store = world_.store(*other);

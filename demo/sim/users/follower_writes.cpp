@@ -10,7 +10,7 @@ const FollowerWrites::Call& FollowerWrites::begin(NodeId node, gossip::CallId id
   write.made_at = world_.now();
   names_.try_emplace(write.hash, write.key);
   Call& call = calls_[id] = {node, world_.incarnations(node), std::move(write)};
-  if (world_.engine(node).member_clock()) call.lag = world_.true_wall() - world_.wall(node);
+  if (world_.status(node).member_clock) call.lag = world_.true_wall() - world_.wall(node);
   call.lost_before = world_.engine(node).stats().follower_writes_lost;
   call.frozen_before = frozen_[{node, call.incarnation}];
   call.is_erase = call.write.deleted;

@@ -69,7 +69,7 @@ void ListUsers::set_row(NodeId node, const std::string& key) {
   const Ms drift = world_.spec(node).store.max_drift;
   if (erase == nullptr || world_.now() - erase->made_at > row_period - drift ||
       !checker_.were_clocks_right(erase->made_at - row_period) ||
-      world_.engine(node).withheld_up_to() >= erase->as_of)
+      world_.engine(node).gauges().withheld_up_to >= erase->as_of)
     return;
   ++checked_;
   if (row.version() > erase->version() && row.as_of.ms() + row.ttl > erase->as_of.ms() + row_period + drift)

@@ -1,6 +1,8 @@
 #include "demo/sim/world/process.hpp"
 
 #include "demo/sim/checkers/checker.hpp"
+#include "gossip/follower_engine.hpp"
+#include "gossip/member_engine.hpp"
 #include "lib/load/fetching.hpp"
 
 namespace geolru::sim {
@@ -119,8 +121,12 @@ Us Process::uptime() const { return world_.now() - world_.frozen_for(node_); }
 WallMs Process::wall() const { return world_.wall(node_); }
 
 bool Process::is_alone() const {
-  return !world_.follows(node_) && !is_joining() && engine().followers() == 0 && engine().links().empty() &&
-         !engine().is_behind(now());
+  return !world_.follows(node_) && !is_joining() && engine().gauges().followers == 0 &&
+         world_.links(node_).empty() && !engine().status(now()).is_behind;
+}
+
+void Process::with_member(const std::function<void(gossip::MemberEngine&, gossip::Now)>& call) {
+  call(as_member(engine()), now());
 }
 
 std::size_t Process::fetch(std::span<const gossip::FetchRequest> requests) {
@@ -131,12 +137,12 @@ std::size_t Process::fetch(std::span<const gossip::FetchRequest> requests) {
 
 void Process::claim(KeyHash hash, gossip::ClaimId id) {
   for (Watcher* watcher : world_.watchers_of(node_)) watcher->claims(node_, hash, id);
-  engine().claim(now(), hash, id, true);
+  as_member(engine()).claim(now(), hash, id, true);
 }
 
 void Process::end_claim(KeyHash hash, gossip::ClaimId id, const gossip::LoadResult& result) noexcept {
   for (Watcher* watcher : world_.watchers_of(node_)) watcher->ends_claim(node_, hash, id, result);
-  engine().end_claim(now(), hash, id, result);
+  as_member(engine()).end_claim(now(), hash, id, result);
 }
 
 std::optional<gossip::Decision> Process::decide(const gossip::CallRequest& request) {
@@ -149,7 +155,7 @@ std::optional<gossip::Decision> Process::delegate(const gossip::CallRequest& req
                                                   const gossip::Errand& errand) {
   for (Watcher* watcher : world_.watchers_of(node_)) watcher->delegates(node_, request.id, errand);
   if (!is<gossip::errand::Loaded>(errand)) undecided_.insert(request.id);
-  engine().delegate(now(), request, errand);
+  as_follower(engine()).delegate(now(), request, errand);
   return std::nullopt;
 }
 

@@ -12,7 +12,7 @@ namespace geolru::sim {
 
 class World;
 
-class Process final : gossip::Port, public Core {
+class Process final : gossip::Ports, public Core {
  public:
   using Step = std::function<Poll(Waker&)>;
 
@@ -63,12 +63,13 @@ class Process final : gossip::Port, public Core {
   [[nodiscard]] Us uptime() const override;
   [[nodiscard]] crdt::WallMs wall() const override;
   [[nodiscard]] crdt::WallMs coarse_wall() const override { return wall(); }
-  [[nodiscard]] bool is_joining() const override { return engine().is_joining(now()); }
-  [[nodiscard]] bool is_guest() const override { return !engine().host_region().empty(); }
+  [[nodiscard]] bool is_joining() const override { return engine().status(now()).is_joining; }
+  [[nodiscard]] bool is_guest() const override { return !engine().status(now()).host_region.empty(); }
   [[nodiscard]] bool is_alone() const override;
   void with_engine(const std::function<void(gossip::Engine&, gossip::Now)>& call) override {
     call(engine(), now());
   }
+  void with_member(const std::function<void(gossip::MemberEngine&, gossip::Now)>& call) override;
   void log(gossip::Log) override {}
   std::size_t fetch(std::span<const gossip::FetchRequest> requests) override;
   void claim(crdt::KeyHash hash, gossip::ClaimId id) override;

@@ -5,6 +5,8 @@
 #include <charconv>
 #include <utility>
 
+#include "gossip/member_engine.hpp"
+
 namespace geolru::sim {
 
 namespace {
@@ -83,8 +85,10 @@ WallMs World::wall_at(Us error) const { return epoch + std::chrono::floor<Ms>(no
 
 WallMs World::wall(NodeId id) const {
   const Node& node = *nodes_[id];
-  if (const auto offset = node.spec.follows && node.engine ? node.engine->member_clock() : std::nullopt)
-    return WallMs{steady(id).time_since_epoch() + *offset};
+  if (node.spec.follows && node.engine) {
+    const auto offset = node.engine->status({.steady = steady(id), .wall = {}}).member_clock;
+    if (offset) return WallMs{steady(id).time_since_epoch() + *offset};
+  }
   return node.wall_time ? node.wall_time->at(steady(id)) : system_wall(id);
 }
 
@@ -173,7 +177,7 @@ void World::crash(NodeId id, bool peers_learn) {
 
 void World::begin_drain(NodeId id) {
   happened(name(id) + " drains");
-  nodes_[id]->engine->drain(now_at(id));
+  if (!follows(id)) as_member(engine(id)).drain(now_at(id));
   drain(id);
 }
 
@@ -377,6 +381,16 @@ Counters World::total_load_counts() const {
   }
   return sum;
 }
+
+std::vector<gossip::LinkView> World::links(NodeId id) {
+  return follows(id) ? std::vector<gossip::LinkView>{} : as_member(engine(id)).links();
+}
+
+std::vector<Origin> World::owners(NodeId id) {
+  return follows(id) ? std::vector<Origin>{} : as_member(engine(id)).owners();
+}
+
+bool World::decides(NodeId id, KeyHash hash) { return !follows(id) && as_member(engine(id)).decides(hash); }
 
 gossip::EngineStats World::total_stats() const {
   gossip::EngineStats sum = retired_;

@@ -258,6 +258,11 @@ class World : private Hosts {
   /// Only while it is up.
   [[nodiscard]] crdt::Store& store(NodeId node) { return process(node).store; }
   [[nodiscard]] gossip::Engine& engine(NodeId node) { return *nodes_[node]->engine; }
+  [[nodiscard]] gossip::NodeStatus status(NodeId node) { return engine(node).status(now_at(node)); }
+  /// These return what a member's engine answers, and nothing for a follower.
+  [[nodiscard]] std::vector<gossip::LinkView> links(NodeId node);
+  [[nodiscard]] std::vector<Origin> owners(NodeId node);
+  [[nodiscard]] bool decides(NodeId node, KeyHash hash);
   /// Returns the version of the node's record of a key, or the least version if the node has none.
   [[nodiscard]] Version version_at(NodeId node, KeyHash hash) {
     const auto held = store(node).peek(hash);
@@ -265,7 +270,7 @@ class World : private Hosts {
   }
   /// Returns true if the follower is a guest elsewhere, so that it can only be trying this member.
   [[nodiscard]] bool is_trial(NodeId follower, NodeId member) {
-    const std::string_view host = up(follower) ? engine(follower).host_region() : std::string_view{};
+    const std::string_view host = up(follower) ? status(follower).host_region : std::string_view{};
     return !host.empty() && host != spec(member).region;
   }
   /// Returns the running member that writes under this origin.

@@ -3,6 +3,7 @@
 
 #include "demo/sim/world/messages.hpp"
 #include "demo/sim/world/world.hpp"
+#include "gossip/member_engine.hpp"
 
 namespace geolru::sim {
 
@@ -35,7 +36,7 @@ std::optional<NodeId> World::find(const Address& address) {
 LinkId World::accept(NodeId id, NodeId from) {
   const std::string& address = nodes_[from]->spec.address;
   const Address remote = address.substr(0, address.rfind(':')) + ":50000";
-  return nodes_[id]->engine->accepted(now_at(id), remote);
+  return as_member(engine(id)).accepted(now_at(id), remote);
 }
 
 void World::connected(NodeId id, LinkId link) {

@@ -3,14 +3,15 @@
 #include <utility>
 
 #include "demo/sim/world/world.hpp"
+#include "gossip/member_engine.hpp"
 #include "gossip/snapshot/snapshot.hpp"
 
 namespace geolru::sim {
 
 void World::save_snapshot(NodeId id, std::string_view cluster) {
   Node& node = *nodes_[id];
-  if (!node.spec.saves_snapshots || node.engine->clock_is_wrong()) return;
-  const gossip::SavedState state = node.engine->save(now_at(id));
+  if (!node.spec.saves_snapshots || node.engine->gauges().clock_is_wrong) return;
+  const gossip::SavedState state = as_member(*node.engine).save(now_at(id));
   gossip::snapshot::write(node.process->store, cluster, state, wall(id),
                           [&](std::string_view bytes) { node.snapshot += bytes; });
   for (Watcher* w : watchers_) w->saved(id, state);

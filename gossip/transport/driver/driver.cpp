@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gossip/core/address.hpp"
+#include "gossip/member_engine.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -63,7 +64,7 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     if (options.before_start)
       options.before_start(options.engine, [this](Log line) { log_thread_.post(std::move(line)); });
     engine_ = Engine::make(std::move(options.engine), store, clock_.read());
-    is_joining_ = engine_->is_joining(clock_.read());
+    is_joining_ = engine_->status(clock_.read()).is_joining;
     note_input();
     if (!tls_ && allows_plain_) {
       warn(Topic::insecure, {},
@@ -106,7 +107,7 @@ std::size_t Driver::fetch(std::span<const FetchRequest> requests) {
 /// could lose that message, so it is handled as on the loop thread: all connections are dropped.
 void Driver::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept {
   const auto end = [&](Engine& engine, Now now) {
-    guarded([&] { engine.end_claim(now, hash, id, result); });
+    guarded([&] { as_member(engine).end_claim(now, hash, id, result); });
   };
   with_engine(std::cref(end));
   if (failed_) waker_->wake();
@@ -192,12 +193,12 @@ void Driver::turn() noexcept {
   guarded([&] { do_turn(now); });
   const auto is_behind = [&] {
     const crdt::Lock lock{engine_mutex_};
-    return engine_->is_behind(now);
+    return engine_->status(now).is_behind;
   };
   is_alone_.store(connections_.empty() && !is_behind(), std::memory_order_relaxed);
   if (is_joining()) {
     const crdt::Lock lock{engine_mutex_};
-    is_joining_.store(engine_->is_joining(now), std::memory_order_release);
+    is_joining_.store(engine_->status(now).is_joining, std::memory_order_release);
   }
   write_poller_->on_turn(std::chrono::steady_clock::now(), std::exchange(found_writes_, false),
                          !connections_.empty());
@@ -256,7 +257,7 @@ void Driver::run_engine(Now now) {
   progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
   // If the application writes often, the loop's next iteration pauses first, to collect a batch. Writes from
   // the atomic calls that this node executes cause no pause: they come in batches, and callers wait for them.
-  busy_ = calls.writes && engine_->changes_found() >= busy_writes;
+  busy_ = calls.writes && engine_->status(now).changes_found >= busy_writes;
   note_input();
 }
 
@@ -332,8 +333,9 @@ void Driver::accept(FileDescriptor socket, const Address& remote, bool is_scarce
     if (!connection) return;
     LinkId link{};
     input([&](Engine& engine, Now now) {
-      engine.lacks_descriptors(is_scarce);
-      link = engine.accepted(now, remote);
+      MemberEngine& member = as_member(engine);  // A follower does not listen.
+      member.lacks_descriptors(is_scarce);
+      link = member.accepted(now, remote);
     });
     connection->start(link);
     connection->tune_congestion();
@@ -371,8 +373,9 @@ void Driver::received(Connection& connection, std::span<const std::byte> bytes) 
       if (engine_->is_compressed(link)) connection.begin_decompression();
     }
     progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
-    if (const std::optional<Ms> offset = engine_->member_clock()) clock_.follow(*offset);
-    if (follows_) is_guest_.store(!engine_->host_region().empty(), std::memory_order_release);
+    const NodeStatus status = engine_->status(now);
+    if (status.member_clock) clock_.follow(*status.member_clock);
+    if (follows_) is_guest_.store(!status.host_region.empty(), std::memory_order_release);
     if (reader.error().empty()) return;
     if (reader.error() == FrameReader::speaks_tls)
       warn(Topic::tls_failed, host_of(connection.remote()),

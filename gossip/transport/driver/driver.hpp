@@ -158,7 +158,7 @@ class Driver final : private ConnectionOwner {
   crdt::Mutex fetch_mutex_;
   std::vector<FetchRequest> to_fetch_ GUARDED_BY(fetch_mutex_);
   std::atomic<bool> is_guest_{false};
-  std::atomic<bool> is_joining_{false};  // Caches Engine::is_joining(). Once false, it stays false.
+  std::atomic<bool> is_joining_{false};  // Caches NodeStatus::is_joining. Once false, it stays false.
   std::atomic<bool> failed_{false};      // An allocation failed, so all connections must be dropped.
 
   // Only the loop thread uses the following members, except for `waker_` and `is_alone_`.
