@@ -127,7 +127,7 @@ struct MemberEngine::Dispatch {
     if (!ended) return;
     if (ended->is_relayed) r.sender.schedule_relay();
     if (link.is_near()) {  // The writer's confirmation may be waiting for this copy.
-      r.sender.request_watermark(link);
+      r.heartbeats.request_watermark(link);
       r.sender.begin_round(now, false, Sender::Audience::neighbours);
     }
     s.fetcher_.on_transferred(now, *ended);

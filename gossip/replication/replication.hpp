@@ -29,11 +29,12 @@ struct Replication : private Component {
   Restoration restoration;
   Digests digests{context_, cluster, replica, restoration};
   Transfers transfers;
-  Sender sender{context_, cluster, digests, replica, transfers, restoration};
+  Heartbeats heartbeats{context_, cluster, digests, replica, transfers};
+  Sender sender{context_, cluster, digests, replica, heartbeats, restoration};
   Backlog backlog;
-  CatchUpClient catch_up_client{context_, digests, replica, cluster, sender, restoration};
+  CatchUpClient catch_up_client{context_, digests, replica, cluster, heartbeats, restoration};
   Invitations invitations{context_, cluster, digests, catch_up_client};
-  Receiver receiver{context_, cluster, replica, digests, sender, catch_up_client, transfers};
+  Receiver receiver{context_, cluster, replica, digests, sender, heartbeats, catch_up_client, transfers};
   Auditor auditor;
   HandoverSender handover_sender{context_, replica, cluster.ownership};
   HandoverReceiver handover_receiver{context_, cluster, replica, catch_up_client, transfers};

@@ -47,7 +47,7 @@ void Waiters::request_watermark(const Stamp& write) {
 }
 
 void Waiters::send_watermark(const Link& link) {
-  replication_.sender.request_watermark(link);
+  replication_.heartbeats.request_watermark(link);
   round_.has_answers = is_due_ = true;
 }
 

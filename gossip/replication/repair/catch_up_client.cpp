@@ -215,7 +215,7 @@ void CatchUpClient::drop_some_unconfirmed(Now now) {
     CatchUpRequest& state = requests_[*link];
     state.no_resync_before = now.steady + timing::request_retry.after(state.resyncs++);
   }
-  if (link != nullptr && link->relays()) sender_.begin_relaying(*link);
+  if (link != nullptr && link->relays()) heartbeats_.begin_relaying(*link);
   replica_.advance_watermarks(now, ended->promised.watermarks);
   on_watermarks_adopted(now, ended->promised.heard);
   // Peers distrust this node's older values until they hear that its watermarks have passed their horizons.

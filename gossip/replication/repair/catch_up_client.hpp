@@ -9,7 +9,7 @@
 #include "gossip/core/progress.hpp"
 #include "gossip/replication/repair/catch_up_turns.hpp"
 #include "gossip/replication/repair/resync.hpp"
-#include "gossip/replication/streams/sender.hpp"
+#include "gossip/replication/streams/heartbeats.hpp"
 
 namespace geolru::gossip {
 
@@ -20,12 +20,12 @@ namespace geolru::gossip {
 class CatchUpClient : Component {
  public:
   CatchUpClient(Context& context, Digests& digests, Replica& replica, const ClusterState& cluster,
-                Sender& sender, Restoration& restoration)
+                Heartbeats& heartbeats, Restoration& restoration)
       : Component{context},
         digests_{digests},
         replica_{replica},
         cluster_{cluster},
-        sender_{sender},
+        heartbeats_{heartbeats},
         restoration_{restoration} {}
 
   void schedule_requests() { is_due_ = true; }
@@ -124,7 +124,7 @@ class CatchUpClient : Component {
   Digests& digests_;
   Replica& replica_;
   const ClusterState& cluster_;
-  Sender& sender_;
+  Heartbeats& heartbeats_;
   Restoration& restoration_;
   FirstCopy first_copy_{options_.restart.restored.has_value()};
   CatchUpTurns turns_{context_, digests_, first_copy_};

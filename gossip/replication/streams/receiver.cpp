@@ -235,14 +235,14 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   // While a resync is still dropping unconfirmed values, new watermarks wait for its end.
   if (resync_.ends_with(link)) return resync_.advance_at_end(watermarks);
   // Call this before advance_watermarks(): it reads the old watermark as the point where relaying began.
-  if (heartbeat.complete && link.relays()) sender_.begin_relaying(link);
+  if (heartbeat.complete && link.relays()) heartbeats_.begin_relaying(link);
   replica_.advance_watermarks(now, watermarks);
   if (promised) catch_up_client_.on_watermarks_adopted(now, promised->heard);
   if (heartbeat.complete) catch_up_client_.complete_catch_up(now, link, promised && promised->relayed);
 }
 
 void Receiver::on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat) {
-  ++heartbeats_;
+  ++heartbeats_received_;
   const Hlc acknowledged = crdt::find_stamp(heartbeat.acknowledged, store_.self());
   if (acknowledged > link.progress.watermarks().find(store_.self())) sender_.on_ack(link);
   link.progress.on_watermarks(heartbeat.acknowledged);

@@ -8,6 +8,7 @@
 
 #include "gossip/cluster/cluster_state.hpp"
 #include "gossip/replication/repair/catch_up_client.hpp"
+#include "gossip/replication/streams/sender.hpp"
 #include "gossip/replication/streams/transfers.hpp"
 
 namespace geolru::gossip {
@@ -28,12 +29,13 @@ using Verdict = std::variant<Ok, ProtocolError, OriginConflict>;
 class Receiver : Component {
  public:
   Receiver(Context& context, ClusterState& cluster, Replica& replica, Digests& digests, Sender& sender,
-           CatchUpClient& catch_up_client, Transfers& transfers)
+           Heartbeats& heartbeats, CatchUpClient& catch_up_client, Transfers& transfers)
       : Component{context},
         cluster_{cluster},
         replica_{replica},
         digests_{digests},
         sender_{sender},
+        heartbeats_{heartbeats},
         catch_up_client_{catch_up_client},
         transfers_{transfers} {}
 
@@ -51,7 +53,7 @@ class Receiver : Component {
   void send_acknowledgements(Now now, Link& link);
 
   /// Returns the number of heartbeats received. Each may have moved a watermark or an acknowledgement.
-  [[nodiscard]] std::uint64_t heartbeats() const { return heartbeats_; }
+  [[nodiscard]] std::uint64_t heartbeats() const { return heartbeats_received_; }
   /// Returns the key's last refused write, if it is still remembered. Used to diagnose a missing key.
   [[nodiscard]] std::optional<Refusal> refusal_of(crdt::KeyHash hash) const;
   /// Returns the bytes of all large values that peers have announced.
@@ -79,12 +81,13 @@ class Receiver : Component {
   Replica& replica_;
   Digests& digests_;
   Sender& sender_;
+  Heartbeats& heartbeats_;
   CatchUpClient& catch_up_client_;
   Resync& resync_ = catch_up_client_.resync();
   Transfers& transfers_;
   std::uint64_t announced_bytes_ = 0;
   std::deque<Refusal> refusals_;  // Oldest first. Invariant: one per key, and at most limits::refusals_max.
-  std::uint64_t heartbeats_ = 0;
+  std::uint64_t heartbeats_received_ = 0;
   bool relays_chunks_ = false;  // A chunk of a session that this node will relay has arrived in this round.
   PerLink<InboundStream> streams_{links_};
 };

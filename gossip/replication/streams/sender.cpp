@@ -27,7 +27,7 @@ void Sender::end_stream(Link& link) {
   pushes_.on_stopped(link);
   proxy_.rewind(link);
   streams_[link].pass_watermarks.reset();
-  heartbeats_[link].round_due = false;
+  heartbeats_.cancel(link);
 }
 
 /// Stops streaming changes. A catch-up's final heartbeat may still be queued behind records that are too far
@@ -36,7 +36,7 @@ void Sender::end_live(Link& link) {
   if (!streams_[link].pending || !streams_[link].pending->heartbeat.complete) return end_stream(link);
   link.streams.become_idle();
   streams_[link].pass_watermarks.reset();
-  heartbeats_[link].round_due = false;
+  heartbeats_.cancel(link);
 }
 
 void Sender::stop_stream(Now now, Link& link) {
@@ -82,15 +82,37 @@ void Sender::on_tick(Now now, Link& link) {
   if (streams_[link].resume_at && now.steady >= *streams_[link].resume_at) {
     streams_[link].resume_at.reset();
     stop_stream(now, link);  // The peer then requests a catch-up with a fresh digest.
-  } else if (heartbeats_[link].report_requested_at &&
-             now.steady - *heartbeats_[link].report_requested_at >= timing::report_wait) {
-    // The digest is lost or slow, so the next round may request another.
-    heartbeats_[link].report_requested_at.reset();
+  } else {
+    heartbeats_.on_tick(now, link);
   }
 }
 
+void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
+  answer = answer || cluster_.lifecycle.is_leaving();
+  heartbeats_.begin_round(now);
+  for (Link& link : links_) {
+    if (audience == Audience::neighbours && !link.is_near()) continue;
+    if (!awaited.is_zero() && link.confirmed(store_.self()) >= awaited) continue;
+    update_early(now, link);
+    if (link.streams.out() != Link::Out::live || streams_[link].pending || streams_[link].sends_early)
+      acknowledge(now, link);
+    if (link.streams.out() == Link::Out::live && heartbeats_.schedule(now, link, answer)) pump_due_ = true;
+  }
+}
+
+void Sender::acknowledge(Now now, Link& link) {
+  if (heartbeats_.should_acknowledge(now, link)) send_heartbeat(now, link, Heartbeat{});
+}
+
+void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
+  heartbeat.stream = streams_[link].id;
+  if (link.streams.out() == Link::Out::scanning)
+    heartbeat.scanned_percent = static_cast<std::uint8_t>(100 * scans_[link].scan.share());
+  heartbeats_.send(now, link, std::move(heartbeat));
+}
+
 bool Sender::is_draining(const Link& link) const {
-  return link.streams.out() == Link::Out::scanning || heartbeats_[link].round_due ||
+  return link.streams.out() == Link::Out::scanning || heartbeats_.is_due(link) ||
          streams_[link].pass_watermarks || streams_[link].pending;
 }
 
@@ -217,19 +239,18 @@ bool Sender::begin_pass(Link& link) {
   OutboundStream& stream = streams_[link];
   // Only one heartbeat can wait behind delayed records. While one does, this pass ends without a heartbeat,
   // and a later heartbeat's watermarks include its changes.
-  const bool watermarks = heartbeats_[link].round_due && !stream.pending;
+  const bool watermarks = heartbeats_.is_due(link) && !stream.pending;
   bool has_news = false;
   for (std::size_t shard = 0; shard < store_.shard_count(); ++shard) {
     // Links that are pumped together stop at the same position, so that they can share the encoded batches.
-    const std::uint64_t head = watermarks   ? round_.heads[shard]
+    const std::uint64_t head = watermarks   ? heartbeats_.round().heads[shard]
                                : pumps_all_ ? heads_[shard]
                                             : store_.head(shard);
     stream.cursor.end[shard] = std::max(head, stream.cursor.next[shard]);
     has_news = has_news || !stream.cursor.finished(shard);
   }
   if (watermarks) {
-    heartbeats_[link].round_due = false;
-    stream.pass_watermarks = link.is_near() ? round_.watermarks : Stamps{{store_.self(), round_.at}};
+    stream.pass_watermarks = heartbeats_.take_due(link);
     return true;
   }
   return has_news;

@@ -3,7 +3,7 @@
 //
 // A stream to a peer begins with a catch-up, which scans the store for writes above the peer's watermarks
 // (sender_scans.cpp). The stream then goes live and carries every change (sender.cpp). Its heartbeats carry
-// watermarks, which tell the peer up to which stamp it has all writes of an origin (sender_heartbeats.cpp).
+// watermarks, which tell the peer up to which stamp it has all writes of an origin (heartbeats.hpp).
 // Urgent changes overtake a stream that is late (sender_early.cpp), and its backlog is sent once
 // (sender_backlog.cpp).
 #pragma once
@@ -16,20 +16,20 @@
 #include "gossip/replication/repair/proxy_replays.hpp"
 #include "gossip/replication/repair/push_history.hpp"
 #include "gossip/replication/streams/batch.hpp"
+#include "gossip/replication/streams/heartbeats.hpp"
 #include "gossip/replication/streams/sender_state.hpp"
-#include "gossip/replication/streams/transfers.hpp"
 
 namespace geolru::gossip {
 
 class Sender : Component {
  public:
-  Sender(Context& context, ClusterState& cluster, Digests& digests, Replica& replica,
-         const Transfers& transfers, const Restoration& restoration)
+  Sender(Context& context, ClusterState& cluster, Digests& digests, Replica& replica, Heartbeats& heartbeats,
+         const Restoration& restoration)
       : Component{context},
         cluster_{cluster},
         digests_{digests},
         replica_{replica},
-        transfers_{transfers},
+        heartbeats_{heartbeats},
         restoration_{restoration} {}
 
   // -- Changes ---------------------------------------------------------------------------------------
@@ -103,23 +103,12 @@ class Sender : Component {
   /// Advances this node's own watermark to now and schedules heartbeats. `answer` requests prompt replies.
   /// If `awaited` is not zero, skips the peers that have acknowledged this node's writes up to that stamp.
   void begin_round(Now now, bool answer, Audience audience = Audience::all, Hlc awaited = {});
-  /// Makes the next round send this link a watermark, even if nothing has changed.
-  void request_watermark(const Link& link);
+  /// Sends `heartbeat` at once, with the number of the stream and the progress of its catch-up.
   void send_heartbeat(Now now, Link& link, Heartbeat heartbeat);
   /// Called when a digest has brought the peer's current watermarks.
   void on_report(Now now, Link& link);
-  /// Called when this node starts to relay the peer's writes to the other nodes of its region.
-  void begin_relaying(const Link& from);
 
  private:
-  /// The position of the store at the start of the last gossip round.
-  struct Round {
-    Hlc at;
-    std::vector<std::uint64_t> heads;
-    std::uint64_t changes = 0;  // Total number of changes made until then.
-    Stamps watermarks;          // This node's watermark, and those of the origins that it relays.
-  };
-
   void end_stream(Link& link);
   void end_live(Link& link);
   [[nodiscard]] bool is_turn_over(unsigned batches);
@@ -185,20 +174,15 @@ class Sender : Component {
   void acknowledge(Now now, Link& link);
   void heartbeat_in_turn(Now now, Link& link, Heartbeat heartbeat);
   void send_round_heartbeat(Now now, Link& link, Stamps watermarks);
-  void request_report(Now now, Link& link);
-  [[nodiscard]] Hlc unsafe_beyond(const Link& link, Hlc own);
-  [[nodiscard]] Stamps relayed_watermarks(Now now) const;
-  [[nodiscard]] bool hold_back_uncovered(Link& link, Stamps& watermarks);
 
   ClusterState& cluster_;
   Digests& digests_;
   Replica& replica_;
   Watermarks& watermarks_ = cluster_.watermarks;
-  const Transfers& transfers_;
+  Heartbeats& heartbeats_;
   const Restoration& restoration_;
   ProxyReplays proxy_{context_, cluster_};
   std::map<Hlc, crdt::KeyHash> large_;
-  Round round_;
   std::vector<Batch> batches_;        // Encoded during the current pump_all(), for reuse by other links.
   std::vector<std::uint64_t> heads_;  // The head of each change ring when pump_all() began.
   bool pumps_all_ = false;
@@ -208,7 +192,6 @@ class Sender : Component {
   std::size_t scan_looks_ = 0;  // Slots visited by all scans since the last pump_all() began.
   bool is_relay_due_ = false;   // Records have arrived that must be relayed.
   PerLink<OutboundStream> streams_{links_};
-  PerLink<WatermarkState> heartbeats_{links_};
   PerLink<CatchUpScan> scans_{links_};
   PushHistory pushes_{links_};
 };

@@ -33,7 +33,7 @@ bool Sender::pump_proxy(Now now, Link& link) {
 void Sender::tend_proxy(Now now, Link& link) {
   if (!may_act_as_proxy(link)) return;
   if (!streams_[link].holds_records()) proxy_.checkpoint(now, link);
-  if (proxy_.needs_report(now, link)) request_report(now, link);
+  if (proxy_.needs_report(now, link)) heartbeats_.request_report(now, link);
 }
 
 /// Returns true if a stream of this node to the peer's region is late. Just after a cut, that shows only in the
@@ -93,7 +93,7 @@ bool Sender::begin_refill(Link& link) {
   scans_[link] = {.kind = CatchUpKind::refill,
                   .scan = scan,
                   .early_scan = scan,
-                  .promised = {{store_.self(), round_.at}}};
+                  .promised = {{store_.self(), heartbeats_.round().at}}};
   stream.pass_watermarks.reset();
   link.streams.become_scanning();
   timers_.now(Timer::pump);
@@ -117,7 +117,7 @@ void Sender::watch_backlog(Now now, Link& link) {
                     last.unsent_before && unsent >= *last.unsent_before && unsent >= last.unsent};
   }
   // Another relay would be sent everything since the last watermark again.
-  link.streams.set_losing(stream.trend.is_growing && now.steady - heartbeats_[link].sent_at < repeated_max);
+  link.streams.set_losing(stream.trend.is_growing && now.steady - heartbeats_.sent_at(link) < repeated_max);
   if (!is_late || stream.is_resumed || (!is_live && scans_[link].is_of_all())) return;
   // If most of this pass has reached the peer by another path, a replay from its new watermark is shorter.
   const Hlc goal = crdt::find_stamp(

@@ -108,7 +108,7 @@ void Sender::pump_early(Now now, Link& link) {
   }
   // A pass ends before the next begins, or the first shards could starve the others.
   if (!drain_early(now, link)) return;
-  stream.early_pass_at = round_.at;
+  stream.early_pass_at = heartbeats_.round().at;
   for (std::size_t shard = 0; shard < cursor.end.size(); ++shard) cursor.end[shard] = store_.head(shard);
   drain_early(now, link);
 }

@@ -72,6 +72,22 @@ void Sender::release_held(Now now, Link& link) {
   }
 }
 
+/// Sends a heartbeat as soon as all records that were held back before it have been sent.
+void Sender::heartbeat_in_turn(Now now, Link& link, Heartbeat heartbeat) {
+  streams_[link].pending = OutboundStream::Pending{std::move(heartbeat), streams_[link].held.turn(),
+                                                   streams_[link].sessions.turn()};
+  release_held(now, link);
+}
+
+void Sender::send_round_heartbeat(Now now, Link& link, Stamps watermarks) {
+  streams_[link].covered = std::max(streams_[link].covered, crdt::find_stamp(watermarks, store_.self()));
+  streams_[link].is_resumed = false;
+  std::optional<Heartbeat> heartbeat = heartbeats_.release(now, link, std::move(watermarks));
+  if (!heartbeat) return acknowledge(now, link);
+  learn_stamps(heartbeat->watermarks, proxy_.watermarks_for(link));
+  send_heartbeat(now, link, *std::move(heartbeat));
+}
+
 /// Sends the chunks of large sessions as early changes, and each record after its last chunk.
 void Sender::pump_sessions(Now now, Link& link) {
   static_assert(limits::records_frame_bytes_target <= limits::chunk_bytes_max);

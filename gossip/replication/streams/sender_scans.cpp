@@ -23,6 +23,18 @@ void Sender::on_catch_up_request(Now now, Link& link, const Digest& request) {
                  request.resume_token);
 }
 
+void Sender::on_report(Now now, Link& link) {
+  narrow_scan(link);
+  if (!heartbeats_.on_report(link)) return;
+  const bool is_behind = heartbeats_.may_lack_forgotten(link);
+  if (link.streams.out() == Link::Out::live && is_behind) stop_stream(now, link);
+  if (may_act_as_proxy(link)) proxy_.on_report(now, link);
+  // If the peer still lacks writes that this node received before it began to relay, send them in a push. Do
+  // so only once the previous push is acknowledged, since on a slow link this digest may predate it.
+  if (link.streams.out() == Link::Out::live && takes_push(link) && heartbeats_.may_lack_unrelayed(now, link))
+    start_catch_up(now, link, {}, CatchUpKind::push);
+}
+
 void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind kind,
                             const ResumeToken& resume_token, bool continues) {
   CatchUpScan& catch_up = scans_[link];
@@ -43,14 +55,7 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
   const crdt::Visited visited = read_resume_token(resume_token, store_.self());
   const bool is_resumed = !visited.heads.empty();
   if (is_resumed) ++stats_.catch_ups_resumed;
-  // `relayed_from` withholds an origin's watermark while the peer may lack writes from before this node began
-  // to relay that origin. A full scan sends those writes, so nothing needs to be withheld. A resumed scan may
-  // skip some, so the watermarks are withheld until the peer reports having the writes.
-  heartbeats_[link].relayed_from.clear();
-  if (is_resumed) {
-    for (const auto& [origin, writer] : links_.established())
-      if (writer->relays()) learn_stamp(heartbeats_[link].relayed_from, origin, watermarks_.of(origin));
-  }
+  heartbeats_.on_catch_up(link, is_resumed);
   const Hlc behind = unsafe_up_to(replica_.gc_horizons_above(link), link.progress.watermarks());
   Stamps held_there = link.progress.watermarks().sorted();
   if (continues) {

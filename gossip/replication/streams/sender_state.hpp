@@ -58,19 +58,6 @@ struct OutboundStream {
   [[nodiscard]] bool may_hold_more() const { return held.has_space() && sessions.has_space(); }
 };
 
-struct WatermarkState {
-  bool round_due = false;          ///< The next pass over the change rings ends with a heartbeat.
-  bool answer_due = false;         ///< The next heartbeat asks the peer to acknowledge at once.
-  SteadyMs sent_at{};              ///< When watermarks were last sent.
-  std::uint64_t sent_changes = 0;  ///< The store's change count when a heartbeat was last scheduled.
-  std::optional<SteadyMs> report_requested_at;  ///< When the peer was asked for its current watermarks.
-  Hlc acknowledged;                             ///< How far this node has acknowledged the peer's writes.
-  std::uint64_t values_lacked = 0;              ///< Replica::values_lacked() at the last heartbeat.
-  /// For each relayed origin, the stamp at which relaying began. That origin's watermark is withheld until
-  /// the peer has reached this stamp by other means, because the earlier writes were not relayed.
-  Stamps relayed_from;
-};
-
 /// The catch-up that this node sends to one peer.
 struct CatchUpScan {
   CatchUpKind kind{};
