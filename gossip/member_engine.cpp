@@ -83,7 +83,7 @@ struct MemberEngine::Dispatch {
     s.leases_.on_claim(now, link, claim);
   }
   void operator()(const CatchUpNotice& notice) const {
-    if (!link.is_near()) return r.sender.on_postponed(now, link, notice);
+    if (!link.is_near()) return r.early_changes.on_postponed(now, link, notice);
     r.catch_up_client.turns().on_notice(now, link, notice);
   }
   void operator()(const ReceivedHandover& message) const {

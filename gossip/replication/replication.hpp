@@ -30,7 +30,8 @@ struct Replication : private Component {
   Digests digests{context_, cluster, replica, restoration};
   Transfers transfers;
   Heartbeats heartbeats{context_, cluster, digests, replica, transfers};
-  Sender sender{context_, cluster, digests, replica, heartbeats, restoration};
+  EarlyChanges early_changes{context_, cluster};
+  Sender sender{context_, cluster, digests, replica, heartbeats, early_changes, restoration};
   Backlog backlog;
   CatchUpClient catch_up_client{context_, digests, replica, cluster, heartbeats, restoration};
   Invitations invitations{context_, cluster, digests, catch_up_client};

@@ -16,9 +16,13 @@ crdt::Changes changes_for(const Link& link) {
 
 }  // namespace
 
+void Sender::on_established(Now now, Link& link) {
+  early_.on_established(now, link);
+  update_early(now, link);
+}
+
 void Sender::end_stream(Link& link) {
-  if (link.streams.out() == Link::Out::live && !streams_[link].sends_early)
-    restart_early(link, streams_[link].cursor.next);
+  if (link.streams.out() == Link::Out::live) early_.on_live_ended(link, streams_[link].cursor);
   abandon_scan(link);
   link.streams.become_idle();
   streams_[link].held.clear();
@@ -94,7 +98,7 @@ void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
     if (audience == Audience::neighbours && !link.is_near()) continue;
     if (!awaited.is_zero() && link.confirmed(store_.self()) >= awaited) continue;
     update_early(now, link);
-    if (link.streams.out() != Link::Out::live || streams_[link].pending || streams_[link].sends_early)
+    if (link.streams.out() != Link::Out::live || streams_[link].pending || early_.is_active(link))
       acknowledge(now, link);
     if (link.streams.out() == Link::Out::live && heartbeats_.schedule(now, link, answer)) pump_due_ = true;
   }
@@ -139,7 +143,7 @@ bool Sender::is_window_open(Now now, const Link& link, CatchUpWindow::For use) c
 void Sender::pump(Now now, Link& link) {
   if (!link.is_established()) return;
   if (streams_[link].holds_records() || streams_[link].pending) release_held(now, link);
-  if (streams_[link].sends_early) pump_early(now, link);
+  if (early_.is_active(link)) pump_early(now, link);
   if (!streams_[link].sessions.empty()) pump_sessions(now, link);
   if (!pump_proxy(now, link)) return;
   if (link.streams.out() == Link::Out::scanning) pump_scan(now, link);
@@ -259,17 +263,17 @@ bool Sender::begin_pass(Link& link) {
 /// Sends the changes of the current pass. Returns true if all of them were sent.
 bool Sender::drain_pass(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
-  const bool is_unshared = link.relays_neighbour() || stream.sends_early;
+  const bool is_unshared = link.relays_neighbour() || early_.is_active(link);
   std::size_t next = 0;
   for (unsigned batches = 0;; ++batches) {
     if (!outbox_.can_send(link, Priority::data) || !stream.may_hold_more()) return false;
     if (stream.cursor.next == stream.cursor.end) return true;
-    if ((link.is_paced() && !is_window_open(now, link)) || (stream.sends_early && is_turn_over(batches)))
+    if ((link.is_paced() && !is_window_open(now, link)) || (early_.is_active(link) && is_turn_over(batches)))
       return false;
     Batch* batch = is_unshared ? nullptr : find_batch(link, next);
     std::optional<Batch> own;
     if (batch == nullptr) {
-      own = drain_batch(now, link, stream.cursor, stream.sends_early ? stream_lane(link) : crdt::Lane{});
+      own = drain_batch(now, link, stream.cursor, early_.is_active(link) ? stream_lane(link) : crdt::Lane{});
       batch = &*own;
       if (pumps_all_ && !is_unshared && batches_.size() < limits::shared_batches_max)
         batch = &batches_.emplace_back(*std::move(own));
@@ -350,8 +354,53 @@ void Sender::pump_live(Now now, Link& link) {
       heartbeat_in_turn(
           now, link, Heartbeat{.watermarks = *std::exchange(streams_[link].pass_watermarks, std::nullopt)});
   } while (link.streams.out() == Link::Out::live && begin_pass(link));
-  streams_[link].live_at = now.steady;
-  streams_[link].sends_early = false;
+  early_.on_up_to_date(now, link);
+}
+
+void Sender::update_early(Now now, Link& link) {
+  if (!link.is_established() || !link.speaks_receipts()) return;
+  early_.update(now, link, streams_[link].cursor, proxy_.is_scanning(link));
+  pump_due_ = pump_due_ || early_.is_active(link);
+}
+
+void Sender::pump_early(Now now, Link& link) {
+  if (link.roles.role() == Role::none || streams_[link].resume_at) return;
+  // If new writes alone would fill the send window, they take turns with the stream.
+  if (!outbox_.can_send(link, Priority::data) || !early_.take_turn(link)) return;
+  if (link.streams.out() == Link::Out::live) early_.keep_ahead_of(link, streams_[link].cursor);
+  // A pass ends before the next begins, or the first shards could starve the others.
+  if (!drain_early(now, link)) return;
+  early_.begin_pass(link, heartbeats_.round().at);
+  drain_early(now, link);
+}
+
+/// Sends the early changes of the current pass. Returns true if all of them were sent.
+bool Sender::drain_early(Now now, Link& link) {
+  using enum CatchUpWindow::For;
+  const crdt::RingCursor& cursor = early_.cursor(link);
+  for (unsigned batches = 0; cursor.next != cursor.end; ++batches) {
+    if (!outbox_.can_send(link, Priority::data)) {
+      early_.on_window_full(link);
+      return false;
+    }
+    if (link.is_paced() &&
+        (!is_window_open(now, link, early) || !streams_[link].may_hold_more() || is_turn_over(batches)))
+      return false;
+    const bool in_stream = has_lanes(link);
+    Batch batch = drain_batch(now, link, cursor, early_.batch_lane(now, link, in_stream));
+    early_.on_drained(now, link, in_stream, batch);
+    if (in_stream) {
+      hold_back(now, link, batch.records);
+    } else if (const std::optional<Hlc> admitted = admitted_by(now, link)) {
+      std::erase_if(batch.records,
+                    [&](const crdt::Outgoing& each) { return each.meta.stamp.hlc > *admitted; });
+    }
+    std::erase_if(batch.records, goes_in_chunks_first(link));  // Only a stream can carry them.
+    if (batch.records.empty()) continue;
+    send_frame(now, link, encode_records(link, batch.records, {.early = !in_stream}), batch.records, early);
+  }
+  early_.end_pass(link);
+  return true;
 }
 
 }  // namespace geolru::gossip

@@ -4,7 +4,7 @@
 // A stream to a peer begins with a catch-up, which scans the store for writes above the peer's watermarks
 // (sender_scans.cpp). The stream then goes live and carries every change (sender.cpp). Its heartbeats carry
 // watermarks, which tell the peer up to which stamp it has all writes of an origin (heartbeats.hpp).
-// Urgent changes overtake a stream that is late (sender_early.cpp), and its backlog is sent once
+// Urgent changes overtake a stream that is late (early_changes.hpp), and its backlog is sent once
 // (sender_backlog.cpp).
 #pragma once
 
@@ -16,6 +16,7 @@
 #include "gossip/replication/repair/proxy_replays.hpp"
 #include "gossip/replication/repair/push_history.hpp"
 #include "gossip/replication/streams/batch.hpp"
+#include "gossip/replication/streams/early_changes.hpp"
 #include "gossip/replication/streams/heartbeats.hpp"
 #include "gossip/replication/streams/sender_state.hpp"
 
@@ -24,12 +25,13 @@ namespace geolru::gossip {
 class Sender : Component {
  public:
   Sender(Context& context, ClusterState& cluster, Digests& digests, Replica& replica, Heartbeats& heartbeats,
-         const Restoration& restoration)
+         EarlyChanges& early, const Restoration& restoration)
       : Component{context},
         cluster_{cluster},
         digests_{digests},
         replica_{replica},
         heartbeats_{heartbeats},
+        early_{early},
         restoration_{restoration} {}
 
   // -- Changes ---------------------------------------------------------------------------------------
@@ -92,8 +94,6 @@ class Sender : Component {
   /// Any lag of the origin `wanted` is worth a push.
   void consider_push(Now now, Link& link, Origin wanted);
   void on_catch_up_request(Now now, Link& link, const Digest& request);
-  /// Called while a relay in another region requests no stream, because its region is taking a large catch-up.
-  void on_postponed(Now now, Link& link, const CatchUpNotice& notice);
   /// Stops a catch-up to another region, unless it is a resync.
   void cancel_scan(Now now, Link& link);
 
@@ -137,15 +137,10 @@ class Sender : Component {
     };
   }
 
-  void restart_early(Link& link, const std::vector<std::uint64_t>& next);
-  void skip_changes(Link& link);
-  void skip_lost_shard(crdt::EarlyProgress& early);
   [[nodiscard]] bool has_lanes(const Link& link) const;
-  [[nodiscard]] crdt::Lane early_lane(const Link& link) const;
   [[nodiscard]] crdt::Lane stream_lane(const Link& link) const;
   void update_early(Now now, Link& link);
   void pump_early(Now now, Link& link);
-  [[nodiscard]] Batch drain_early_batch(Now now, Link& link);
   bool drain_early(Now now, Link& link);
 
   [[nodiscard]] bool lacks_writes_of(const Link& link, Origin origin);
@@ -180,6 +175,7 @@ class Sender : Component {
   Replica& replica_;
   Watermarks& watermarks_ = cluster_.watermarks;
   Heartbeats& heartbeats_;
+  EarlyChanges& early_;
   const Restoration& restoration_;
   ProxyReplays proxy_{context_, cluster_};
   std::map<Hlc, crdt::KeyHash> large_;

@@ -4,6 +4,17 @@
 
 namespace geolru::gossip {
 
+/// Returns true if the early changes are part of the stream. A resync must itself confirm every value.
+bool Sender::has_lanes(const Link& link) const {
+  const Link::Out out = link.streams.out();
+  return link.is_paced() &&
+         (out == Link::Out::live || (out == Link::Out::scanning && scans_[link].resync_up_to.is_zero()));
+}
+
+crdt::Lane Sender::stream_lane(const Link& link) const {
+  return has_lanes(link) ? early_.stream_lane(link) : crdt::Lane{};
+}
+
 /// Returns true if the peer lacks writes of `origin` that this node's watermark covers.
 bool Sender::lacks_writes_of(const Link& link, Origin origin) {
   const Hlc theirs = link.progress.watermarks().find(origin);
@@ -43,9 +54,9 @@ bool Sender::has_backlog_for(Now now, const Link& peer) const {
   return peer.is_paced() && links_.any_established([&](const Link& link) {
     if (link.peer().region != peer.peer().region) return false;
     const bool is_idle = link.streams.out() == Link::Out::idle;
-    if (streams_[link].sends_early && !is_idle) return true;
+    if (early_.is_active(link) && !is_idle) return true;
     const Hlc acknowledged = link.progress.watermarks().find(store_.self());
-    const bool is_starting = now.steady - streams_[link].live_at < timing::relink_wait;
+    const bool is_starting = now.steady - early_.live_at(link) < timing::relink_wait;
     return link.speaks_replays() && link.roles.role() == Role::ingress && is_starting &&
            !Silence{now, link}.is_quiet() && acknowledged.ms() < lately &&
            store_.newest(store_.self()) > acknowledged;
@@ -89,7 +100,7 @@ bool Sender::begin_refill(Link& link) {
   crdt::Scan scan =
       store_.begin_scan({.watermarks = sent, .writer = store_.self(), .sent_before = stream.cursor.next});
   if (!unsafe_up_to(replica_.gc_horizons(), sent).is_zero()) return false;
-  if (!stream.sends_early) skip_changes(link);
+  if (!early_.is_active(link)) early_.skip_changes(link);
   scans_[link] = {.kind = CatchUpKind::refill,
                   .scan = scan,
                   .early_scan = scan,
@@ -105,7 +116,7 @@ void Sender::watch_backlog(Now now, Link& link) {
   constexpr Ms sample_interval{2'000};
   constexpr Ms repeated_max{10'000};
   OutboundStream& stream = streams_[link];
-  const bool is_late = stream.sends_early && has_lanes(link) && link.speaks_replays();
+  const bool is_late = early_.is_active(link) && has_lanes(link) && link.speaks_replays();
   const bool is_live = link.streams.out() == Link::Out::live;
   if (!is_late || (!is_live && scans_[link].kind != CatchUpKind::refill)) {
     stream.trend = {};

@@ -106,15 +106,13 @@ Ms Sender::lag_behind(const Stamps& held_there, const Stamps& watermarks) {
   return lag;
 }
 
-/// Called when a catch-up has been announced. The peer may have refused the early changes of earlier streams.
+/// Called when a catch-up has been announced.
 void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   OutboundStream& stream = streams_[link];
   CatchUpScan& catch_up = scans_[link];
   stream.covered = link.progress.watermarks().find(store_.self());
   stream.is_resumed = !is_first_attempt;
-  stream.early.scanned.clear();
-  stream.early.spans.clear();
-  restart_early(link, stream.early.cursor.next);
+  early_.on_catch_up(link);
   if (!has_lanes(link) || !is_first_attempt) return;
   const bool is_replay = catch_up.kind == CatchUpKind::replay;
   catch_up.promised = is_replay ? Stamps{{store_.self(), watermarks_.of(store_.self())}} : watermarks_.all();
@@ -128,7 +126,7 @@ void Sender::prepare_lanes(Now now, Link& link, bool is_first_attempt) {
   const bool is_short = catch_up.kind == CatchUpKind::push && lag < timing::relink_wait;
   if (is_short || (!is_replay && stream.covered.is_zero() && lag == Ms{0})) return;
   catch_up.early_scan = catch_up.scan;
-  skip_changes(link);
+  early_.skip_changes(link);
 }
 
 /// All scans share one budget of slots per turn of the event loop, and the oldest link uses it first. If all
@@ -150,8 +148,7 @@ bool Sender::may_scan(Now now, Link& link) {
 void Sender::scan_early(Now now, Link& link) {
   CatchUpScan& catch_up = scans_[link];
   OutboundStream& stream = streams_[link];
-  crdt::Lane lane = early_lane(link);
-  lane.behind = &stream.early;
+  const crdt::Lane lane = early_.scan_lane(link);
   const std::vector<crdt::Scan::Visit>& visits = catch_up.early_scan->visits;
   catch_up.entered.resize(visits.size());
   for (std::size_t shard = 0; shard < visits.size(); ++shard) {
@@ -166,9 +163,7 @@ void Sender::scan_early(Now now, Link& link) {
   send_records(now, link, records, {.wants_receipt = !done, .resume_token = {std::byte{0}}});
   if (!done) return;
   catch_up.early_scan.reset();
-  learn_stamps(stream.early.scanned, catch_up.promised);
-  for (std::size_t shard = 0; shard < catch_up.entered.size(); ++shard)
-    stream.early.add_span(shard, {}, catch_up.entered[shard]);
+  early_.on_scanned(link, catch_up.promised, catch_up.entered);
 }
 
 void Sender::pump_scan(Now now, Link& link) {
@@ -203,7 +198,7 @@ void Sender::pump_scan(Now now, Link& link) {
 void Sender::finish_scan(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
   const Stamps missed = store_.end_scan(std::move(scans_[link].scan), stream.cursor);
-  stream.sends_early = stream.sends_early && has_lanes(link);
+  if (!has_lanes(link)) early_.deactivate(link);
   if (link.roles.role() == Role::none) {
     link.streams.become_idle();
   } else {

@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "crdt/shard/lane.hpp"
+#include "crdt/shard/scan.hpp"
 #include "gossip/replication/streams/catch_up_window.hpp"
 #include "gossip/replication/streams/held_back.hpp"
 #include "gossip/replication/streams/large_sessions.hpp"
@@ -43,15 +43,6 @@ struct OutboundStream {
   Trend trend;
   Origin detour_for{};        ///< The writer for which the peer has invited a push since the last push ended.
   std::uint64_t records = 0;  ///< Number of records sent on the link.
-
-  SteadyMs live_at{};             ///< When the stream was last up to date, or last not needed by the peer.
-  bool sends_early = false;       ///< The stream is late, so early changes overtake it.
-  bool yields_to_stream = false;  ///< Early changes filled the send window, so the stream goes next.
-  crdt::EarlyProgress early;
-  Hlc early_pass_at;  ///< The early lane's current pass includes this node's writes up to this stamp.
-  static constexpr std::int64_t allowance_initial = 16 * 1024;
-  /// The bytes of small values that may still travel early while the peer postpones the stream.
-  std::int64_t allowance = allowance_initial;
 
   /// Returns true if records have been read from the store, but not sent.
   [[nodiscard]] bool holds_records() const { return !held.empty() || !sessions.empty(); }
