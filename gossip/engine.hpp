@@ -127,7 +127,8 @@ class Engine {
   [[nodiscard]] virtual Gauges gauges() const = 0;
   /// Returns true if this node has applied `write` and all earlier writes of its origin.
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
-  /// Returns a counter that changes whenever a peer sends a heartbeat, answers a hand-over or lists keys.
+  /// Returns a counter that tells the driver when waiting callers should look again. It changes whenever a peer
+  /// sends a heartbeat, answers a hand-over or lists keys, and whenever a follower's member sends an update.
   [[nodiscard]] virtual std::uint64_t acknowledgements() const = 0;
   /// Returns the watermark of every known origin. The reference is valid until the next input.
   [[nodiscard]] const Stamps& watermarks() const;

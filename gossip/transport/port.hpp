@@ -51,7 +51,7 @@ class MemberPort {
  public:
   /// Like Port::with_engine().
   virtual void with_member(const std::function<void(MemberEngine&, Now)>& call) = 0;
-  /// Also reports if another node has the lease.
+  /// Passes `reports_taken`, so an earlier Claimed output tells if another node has the lease.
   virtual void claim(crdt::KeyHash hash, ClaimId id) = 0;
   virtual void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept = 0;
 

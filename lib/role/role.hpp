@@ -28,12 +28,14 @@ class Role {
   /// Returns true if writes and the misses of `get` wait for a member.
   [[nodiscard]] virtual bool has_member() const = 0;
 
-  /// These return the stamp of their last write, and apply `Options::confirm_writes`.
+  /// set, erase, erase_group and update return the stamp of their last write, and apply
+  /// `Options::confirm_writes`.
   virtual crdt::Stamp set(Pairs entries, const SetOptions& options) = 0;
   virtual crdt::Stamp erase(std::span<const std::string_view> keys) = 0;
   /// Erases the entries of a tag, or all entries for crdt::clear_hash.
   virtual crdt::Stamp erase_group(crdt::KeyHash hash) = 0;
-  /// `copy` is null, or the entry that the caller has fetched.
+  /// `copy` is null, or the entry that the caller has fetched. `change` runs again after a concurrent write.
+  /// Returns nullopt if it declines.
   virtual std::optional<crdt::Stamp> update(std::string_view key, const crdt::Block* copy,
                                             const ValueChange& change, const SetOptions& options) = 0;
   /// Executes a set or an erase of one key without blocking. Returns nullopt if a member must do that.
@@ -62,7 +64,8 @@ class Role {
   [[nodiscard]] virtual bool is_current(const crdt::Block& entry) = 0;
   /// Throws std::logic_error unless this node hears of every key.
   virtual void require_all_keys() const = 0;
-  /// Returns whether another node may give the value. If not, fills in a value that came since the miss.
+  /// Returns whether another node may give the value. If not, a value that came since the miss is stored
+  /// as the miss's result. `is_checked` means that the caller must know whether the key is really absent.
   [[nodiscard]] virtual bool is_worth_fetching(const Miss& miss, bool is_checked) = 0;
   /// Returns whether a call may return the entry that it has fetched, although the store lacks it.
   [[nodiscard]] virtual bool may_return(const gossip::FetchEnded& ended) = 0;

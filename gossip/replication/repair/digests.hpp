@@ -1,5 +1,5 @@
-// gossip/replication/repair/digests.hpp – exchanges digests, which carry watermarks, GC horizons and a request.
-// Not thread-safe: the engine serialises all calls.
+// gossip/replication/repair/digests.hpp – exchanges the digests of anti-entropy, which carry watermarks, GC
+// horizons and a request. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include "gossip/cluster/cluster_state.hpp"

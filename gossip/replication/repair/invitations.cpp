@@ -13,6 +13,7 @@ void Invitations::gossip(Now now) {
     (link.is_near() ? near : far).push_back(&link);
     is_served = is_served || link.roles.peer_role() != Role::none;
   }
+  // Four of five digests stay in the region, where a repair is cheap.
   const std::vector<Link*>& peers = near.empty() || (!far.empty() && random_.below(5) == 0) ? far : near;
   // A digest invites the peer to send the writes that this node lacks. Send none before the first catch-up
   // has completed, or a second peer would send the whole data set as well.

@@ -10,7 +10,7 @@ void EarlyChanges::on_established(Now now, const Link& link) {
   skip_changes(link);
 }
 
-/// The lane becomes active only after one gossip round, because most catch-ups and bursts have ended by then.
+/// The lane becomes active only after one `round_interval`, because most catch-ups and bursts have ended by then.
 void EarlyChanges::update(Now now, const Link& link, const crdt::RingCursor& stream, bool waits_for_proxy) {
   State& state = states_[link];
   const bool is_live = link.streams.out() == Link::Out::live;

@@ -5,9 +5,10 @@
 // another region may fall behind. The peer serves reads meanwhile, so it must hear of invalidations. A neighbour
 // gets every change early, and another region gets those that crdt::Lane selects.
 //
-// Between regions, early changes are part of a running stream, which then omits them. Otherwise they are best
-// effort: merging is idempotent, the stream sends them again, and no watermark depends on them. In both cases,
-// a change that the early lane loses is left to the stream.
+// While a stream to another region is running, it skips the changes that were sent early. Within a region, and
+// without a running stream, early changes are best effort: the stream sends them again, which is harmless because
+// merging is idempotent, and no watermark depends on them. In both cases, a change that the early lane loses is
+// left to the stream.
 #pragma once
 
 #include <vector>
@@ -45,7 +46,8 @@ class EarlyChanges : Component {
   void on_scanned(const Link& link, const Stamps& promised, const std::vector<Hlc>& entered);
   /// Moves the lane past all changes that have been made so far.
   void skip_changes(const Link& link);
-  /// Called while a relay in another region requests no stream, because its region is taking a large catch-up.
+  /// Called while the ingress of another region requests no stream, because its region is taking a large
+  /// catch-up. Renews the allowance of bytes for the early changes that are sent to it meanwhile.
   void on_postponed(Now now, Link& link, const CatchUpNotice& notice);
 
   // -- Selecting records -----------------------------------------------------------------------------

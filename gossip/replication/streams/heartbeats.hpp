@@ -17,7 +17,7 @@ namespace geolru::gossip {
 /// stream, behind the records that its watermarks cover.
 class Heartbeats : Component {
  public:
-  /// The position of the store at the start of the last gossip round.
+  /// The position of the store at the start of the last round of heartbeats.
   struct Round {
     Hlc at;
     std::vector<std::uint64_t> heads;

@@ -1,11 +1,11 @@
-// gossip/replication/streams/sender.hpp – the outbound half of replication. Not thread-safe: the engine serialises
-// all calls.
+// gossip/replication/streams/sender.hpp – sends deltas, the newest record of each changed key, to the peers.
+// Not thread-safe: the engine serialises all calls.
 //
 // A stream to a peer begins with a catch-up, which scans the store for writes above the peer's watermarks
 // (sender_scans.cpp). The stream then goes live and carries every change (sender.cpp). Its heartbeats carry
 // watermarks, which tell the peer up to which stamp it has all writes of an origin (heartbeats.hpp).
-// Urgent changes overtake a stream that is late (early_changes.hpp), and its backlog is sent once
-// (sender_backlog.cpp).
+// Urgent changes overtake a stream that is late (early_changes.hpp). sender_backlog.cpp keeps a slow
+// link from carrying the same backlog twice.
 #pragma once
 
 #include <optional>
