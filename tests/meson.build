@@ -172,6 +172,7 @@ gossip_tests = files(
   'gossip/rights_test.cpp',
   'gossip/rounds_test.cpp',
   'gossip/skew_test.cpp',
+  'gossip/small_region_test.cpp',
   'gossip/packing_test.cpp',
   'gossip/snapshot_test.cpp',
   'gossip/spares_test.cpp',

@@ -43,6 +43,10 @@ class Owners {
   [[nodiscard]] const std::vector<Member>& members() const { return members_; }
   [[nodiscard]] bool is_member() const { return is_member_; }
   [[nodiscard]] std::size_t copies() const { return copies_; }
+  /// Returns false if `self` owns every key.
+  [[nodiscard]] bool divides_keys() const { return !is_member_ || members_.size() > copies_; }
+  /// Returns whether a member other than `self` owns keys.
+  [[nodiscard]] bool has_others() const { return members_.size() > (is_member_ ? 1 : 0); }
 
  private:
   struct WeightClass {

@@ -86,7 +86,7 @@ class Copies {
 
   [[nodiscard]] CopyBudget& shared() { return budget_; }
 
-  /// Sets which nodes of the region own which keys. Null means that no neighbour shares the keys.
+  /// Sets which nodes of the region own which keys. Null means that keys have no owners.
   void set_owners(std::shared_ptr<const Owners> owners) {
     owners_ = std::move(owners);
     put_off_review();
@@ -94,7 +94,7 @@ class Copies {
   [[nodiscard]] bool shares_keys() const { return owners_ != nullptr; }
   /// Returns whether keys are shared and this node is an owner of the key.
   [[nodiscard]] bool owns(KeyHash hash) const { return owners_ != nullptr && owners_->owns(hash); }
-  [[nodiscard]] bool has_several_owners() const { return owners_ != nullptr && owners_->copies() > 1; }
+  [[nodiscard]] bool has_several_owners() const { return shares_with_others() && owners_->copies() > 1; }
 
   /// Marks an entry of the index as a copy or owned. An entry that leaves the index must be marked as owned.
   void mark(Block& block, bool is_copy) {
@@ -112,7 +112,7 @@ class Copies {
   void review(WallMs now, std::size_t looks);
   /// Called for each entry that is added to the index or evicted. `kept` is the number of kept entries.
   void note_turnover(std::size_t kept, const Block* added = nullptr) {
-    if (!shares_keys()) return;
+    if (!shares_with_others()) return;
     const std::size_t weight = kept != 0 && added != nullptr ? budget_.weight_of(*added) : 0;
     if (read_.note_turnover(index_.size() - kept, kept, weight)) budget_.set_reads_due();
     if (kept != 0 && read_kept_.note_turnover(index_.size(), 0, 0)) budget_.set_reads_due();
@@ -123,7 +123,7 @@ class Copies {
     if (budget_.is_bulky(copy) || !owners_->is_member()) budget_.note_intake(copy.footprint());
   }
   void note_generation(std::size_t kept) {
-    if (shares_keys() && read_.note_generation(index_.size() - kept)) budget_.set_reads_due();
+    if (shares_with_others() && read_.note_generation(index_.size() - kept)) budget_.set_reads_due();
   }
   /// The other entries are replaced faster than the whole shard, so the kept ones have passes of their own.
   [[nodiscard]] ReadCopies& read(bool is_kept) { return is_kept ? read_kept_ : read_; }
@@ -150,6 +150,8 @@ class Copies {
  private:
   enum class Review : std::uint8_t { done, put_off, due };
 
+  /// Returns whether a neighbour owns keys, and so must be told of the reads here.
+  [[nodiscard]] bool shares_with_others() const { return owners_ != nullptr && owners_->has_others(); }
   void flip(Block& block);
 
   std::shared_ptr<const Owners> owners_;

@@ -6,7 +6,7 @@
 namespace geolru::crdt {
 
 void EngineStore::share_keys(const std::shared_ptr<const Owners>& owners) {
-  shares_keys_.store(owners != nullptr, std::memory_order_relaxed);
+  divides_keys_.store(owners != nullptr && owners->divides_keys(), std::memory_order_relaxed);
   each_shard([&](Shard& shard) { shard.evictor().set_owners(owners); });
 }
 
@@ -73,11 +73,10 @@ void EngineStore::keep_spare(KeyHash hash) {
 }
 
 bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots, bool will_be_offered) {
-  if (!shares_keys() && !will_be_offered) return true;
   return scan_some(at, slots, [&](Shard& shard, const std::vector<Slot>& some) {
     Evictor& evictor = shard.evictor();
     for (const Slot& slot : some) {
-      if (!slot.cell || (evictor.shares_keys() && !evictor.owns(slot.meta.hash))) continue;
+      if (!slot.cell || (evictor.shares_keys() ? !evictor.owns(slot.meta.hash) : !will_be_offered)) continue;
       Block& block = *slot.cell.block();
       if (!block.use().read)
         will_be_offered&& block.is_copy() ? evictor.demote(slot.cell) : Evictor::protect(block);

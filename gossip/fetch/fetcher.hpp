@@ -87,7 +87,7 @@ class Fetcher : Component {
   void on_round(Now now) {
     // The test takes links × members steps, so it is made only while its result can matter.
     round_at_ = now.steady;
-    is_in_step_ = store_.shares_keys() && replica_.highest_gc_horizon().is_zero() &&
+    is_in_step_ = store_.divides_keys() && replica_.highest_gc_horizon().is_zero() &&
                   cluster_.peers.are_neighbours_in_step(now) && cluster_.freshness.is_caught_up(now);
     probes_.expire(now);
     std::erase_if(denials_, [&](const auto& each) { return now.steady >= each.second.until; });

@@ -103,7 +103,7 @@ TEST_CASE("bad_alloc: a call throws and changes nothing, and the cache goes on",
         CAPTURE(has_neighbour, call.name, nth);
         const std::string key = "too long to lie within a string " + std::to_string(++made);
         const std::array<std::string_view, 2> keys{key, std::string_view{key}.substr(1)};
-        if (has_neighbour) REQUIRE(eventually([&] { return Inspector::store(cache).shares_keys(); }));
+        if (has_neighbour) REQUIRE(eventually([&] { return Inspector::store(cache).divides_keys(); }));
         const auto before = slots_of(cache);
         const bool has_thrown = throws_when_failing(nth, [&] { call.make(cache, keys); });
         failed += allocations_failed;

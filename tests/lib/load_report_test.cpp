@@ -161,7 +161,7 @@ TEST_CASE("load reports: wait_at_most also ends the wait for another node's load
                 .fetch_timeout = 20s,
                 .load_wait = 60s}};
   REQUIRE(eventually(
-      [&] { return Inspector::store(first).shares_keys() && Inspector::store(second).shares_keys(); }));
+      [&] { return Inspector::store(first).divides_keys() && Inspector::store(second).divides_keys(); }));
   REQUIRE((first.wait_ready(20s) && second.wait_ready(20s)));
   Call slow{first};
   const LoadPromise promise = slow.promise();

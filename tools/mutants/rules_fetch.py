@@ -74,7 +74,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("owners: what is kept for others counts as read", "crdt/shard/shard.cpp",
      "(!arrival.is_from_afar && is_owned);", "false;"),
     ("owners: another region's writes wait for a reader", "gossip/replication/streams/receiver.cpp",
-     "    rules.is_from_afar = is_live && !(is_peers_own && link.is_near());\n", ""),
+     "    rules.is_from_afar = !link.is_near() || (is_live && !is_peers_own);\n", ""),
     ("owners: who had a value fetched has read it by that", "crdt/store/caller_store.cpp",
      "  const LockedKey locked{*this, lookup_key(hash(key), key)};\n  return BlockRef::share(",
      "  static_cast<void>(get(key, wall));\n"

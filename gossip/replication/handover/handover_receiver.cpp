@@ -22,10 +22,14 @@ void HandoverReceiver::start_over() {
 }
 
 void HandoverReceiver::pump_if_due(Now now) {
-  if (protected_revision_ != cluster_.ownership.revision()) {
-    protected_revision_ = cluster_.ownership.revision();
+  const Ownership& ownership = cluster_.ownership;
+  const bool has_new_members =
+      std::exchange(protected_revision_, ownership.revision()) != ownership.revision();
+  const bool has_new_keys =
+      std::exchange(protected_reassignments_, ownership.reassignments()) != ownership.reassignments();
+  if (has_new_keys || (has_new_members && ownership.has_draining_neighbour())) {
     protected_up_to_ = {};
-    if (store_.shares_keys() || cluster_.ownership.has_draining_neighbour()) timers_.now(Timer::protection);
+    timers_.now(Timer::protection);
   }
   // Offers are judged by the versions that a catch-up brings. A resync drops the values that one peer lacks,
   // so this node asks again afterwards: the other neighbours may still hold those values.

@@ -65,8 +65,9 @@ class HandoverReceiver : Component {
   Transfers& transfers_;
   HeldShare held_;
   bool has_had_share_ = false;  // This process has received all values of the keys it owns at least once.
-  std::uint64_t protected_revision_ = 0;  // The revision of the owners for which the last pass began.
-  crdt::ScanPoint protected_up_to_;       // The progress of that pass. Timer::protection runs until its end.
+  // The counters of Ownership when the need for a pass was last checked.
+  std::uint64_t protected_revision_ = 0, protected_reassignments_ = 0;
+  crdt::ScanPoint protected_up_to_;  // The progress of that pass. Timer::protection runs until its end.
   bool is_due_ = false;
   bool has_overflowed_ = false;  // The kept values have filled their half since the share was last asked for.
   std::optional<SteadyMs> asking_since_;  // Unset before the first catch-up has ended, and during a resync.

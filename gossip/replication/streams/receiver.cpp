@@ -160,7 +160,7 @@ Verdict Receiver::merge(Now now, Link& link, const ReceivedRecords& received) {
     rules.provenance = !is_live       ? in_bulk
                        : is_peers_own ? crdt::Provenance::streamed
                                       : crdt::Provenance::relayed;
-    rules.is_from_afar = is_live && !(is_peers_own && link.is_near());
+    rules.is_from_afar = !link.is_near() || (is_live && !is_peers_own);
     // `is_doubted` means that the record modifies an earlier version of the key which may be stale. This node
     // would relay such a record as a stub, which would remove the value from the key's owners. So the record
     // is not relayed if it was sent ahead of a running catch-up (`early`); the catch-up delivers it again.
