@@ -61,6 +61,7 @@ crdt_tests = files(
   'crdt/eviction/policy_test.cpp',
   'crdt/eviction/s3fifo_test.cpp',
   'crdt/explanation_test.cpp',
+  'crdt/memory/arena_reuse_test.cpp',
   'crdt/memory/arena_test.cpp',
   'crdt/memory/block_test.cpp',
   'crdt/memory/limbo_test.cpp',

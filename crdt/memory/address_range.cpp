@@ -96,6 +96,12 @@ void AddressRange::give_back(void* first, std::size_t bytes) noexcept {
   if (!pages.empty()) madvise(pages.data(), pages.size(), MADV_DONTNEED);
 }
 
+void AddressRange::populate(void* first, std::size_t bytes) noexcept {
+  constexpr int populate_write = 23;  // MADV_POPULATE_WRITE, which older C libraries do not define.
+  const std::span<std::byte> pages = whole_pages({static_cast<std::byte*>(first), bytes}, system_page());
+  if (!pages.empty()) madvise(pages.data(), pages.size(), populate_write);
+}
+
 std::span<std::byte> AddressRange::whole_pages(std::span<std::byte> bytes, std::size_t page) {
   const std::size_t before = -reinterpret_cast<std::uintptr_t>(bytes.data()) & (page - 1);
   if (bytes.size() < before + page) return {};
@@ -110,6 +116,7 @@ void* map_pages(std::size_t bytes, Pages pages) noexcept {
       mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | when, -1, 0);
   if (memory == MAP_FAILED) return nullptr;
   if (pages == Pages::huge_on_demand) madvise(memory, bytes, MADV_HUGEPAGE);
+  if (pages == Pages::small_on_demand) madvise(memory, bytes, MADV_NOHUGEPAGE);
   return memory;
 }
 

@@ -37,6 +37,9 @@ class AddressRange {
   void close(void* first, std::size_t bytes) const noexcept;
   /// Gives back the memory of those pages that lie wholly within. They can be used again, and are zero then.
   static void give_back(void* first, std::size_t bytes) noexcept;
+  /// Makes the pages that lie wholly within resident, which is cheaper than a fault for each. Does nothing
+  /// before Linux 5.14.
+  static void populate(void* first, std::size_t bytes) noexcept;
   /// The part of some bytes that whole pages of `page` bytes make up, a power of two. May be empty.
   [[nodiscard]] static std::span<std::byte> whole_pages(std::span<std::byte> bytes, std::size_t page);
   /// Bytes of a page of this system: 4 KiB on x86, up to 64 KiB on ARM.
@@ -48,8 +51,9 @@ class AddressRange {
   std::byte* const begin_;
 };
 
-/// When the system provides pages. At once spares a fault for each.
-enum class Pages : std::uint8_t { on_demand, huge_on_demand, at_once };
+/// When the system provides pages. At once spares a fault for each. With `small_on_demand`, the system uses
+/// no huge pages, so that untouched addresses take no memory.
+enum class Pages : std::uint8_t { on_demand, huge_on_demand, at_once, small_on_demand };
 /// Maps pages outside of any range, for a large object. Returns null if the system is out of memory or at its
 /// limit on the number of mappings.
 [[nodiscard]] void* map_pages(std::size_t bytes, Pages pages = Pages::at_once) noexcept;

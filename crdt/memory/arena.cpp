@@ -1,4 +1,5 @@
-// crdt/memory/arena.cpp – allocates and frees blocks. Compaction is in arena_compaction.cpp.
+// crdt/memory/arena.cpp – allocates and frees blocks. Compaction is in arena_compaction.cpp, and the
+// reuse of large blocks in arena_reuse.cpp.
 #include "crdt/memory/arena.hpp"
 
 #include <bit>
@@ -68,6 +69,12 @@ Arena::~Arena() {
   }
 }
 
+void Arena::abandon() noexcept {
+  is_abandoned_.store(true, std::memory_order_relaxed);
+  if (is_of_this_process()) release_warm_above(0);
+  drop_holder();
+}
+
 [[gnu::noinline]] void Arena::drop_holder() noexcept {
   if (holders_.fetch_sub(1, std::memory_order_acq_rel) == 1) delete this;
 }
@@ -78,7 +85,14 @@ Arena& Arena::of(const void* block, Home home) {
 
 void* Arena::allocate(std::size_t bytes, Home& home) {
   void* const memory = range_.size() != 0 ? allocate(bytes, home, false) : nullptr;
-  if (memory != nullptr) return memory;
+  return memory != nullptr ? memory : allocate_after_failure(bytes, home);
+}
+
+[[gnu::noinline]] void* Arena::allocate_after_failure(std::size_t bytes, Home& home) {
+  if (warm_bytes() != 0) {
+    release_warm_above(0);
+    if (void* const memory = allocate(bytes, home, false)) return memory;
+  }
   // There are no addresses, or all are in use, for blocks that others still refer to perhaps.
   home = Home::heap;
   void* const on_heap = ::operator new(std::max(bytes, SizeClass::bytes_min), std::nothrow);
@@ -89,7 +103,7 @@ void* Arena::allocate(std::size_t bytes, Home& home) {
 void* Arena::allocate(std::size_t bytes, Home& home, bool any_stripe) noexcept {
   home = is_mapped(bytes) ? Home::mapped : Home{static_cast<std::uint8_t>(range_.log2())};
   if (bytes <= SizeClass::bytes_max) return allocate_in_slab(SizeClass::of(bytes), any_stripe);
-  return is_mapped(bytes) ? allocate_mapped(bytes) : allocate_slot(bytes);
+  return allocate_paged(bytes);
 }
 
 void Arena::free(void* memory, Home home, std::size_t bytes) noexcept {
@@ -140,6 +154,7 @@ void* Arena::allocate_in_slab(SizeClass size_class, bool any_stripe) noexcept {
   }
   Slab* const slab = take_slab(size_class, own);
   if (slab == nullptr) return nullptr;
+  shed_warm();
   stripe.partial_slabs[size_class.number()].push(*slab);
   return take_block(stripe, *slab);
 }
@@ -306,41 +321,36 @@ std::uint64_t Arena::all_slots(unsigned paged_class) {
   return (std::uint64_t{1} << paged_slab_bytes / (pages_of(paged_class) * page_bytes)) - 1;
 }
 
-[[gnu::noinline]] void* Arena::allocate_slot(std::size_t bytes) noexcept {
+/// Returns a slot without resident pages, or an empty block if the system has no memory.
+PagedBlock Arena::take_slot(std::size_t bytes) noexcept {
   const unsigned paged_class = paged_class_of(bytes);
   const std::size_t slot_bytes = pages_of(paged_class) * page_bytes;
-  std::byte* memory = nullptr;
-  {
-    const Lock lock{mutex_};
-    SlabList& partial_slabs = partial_paged_[paged_class];
-    if (partial_slabs.front() == nullptr) add_paged(paged_class);
-    if (Slab* const slab = partial_slabs.front()) {
-      const auto at = static_cast<std::size_t>(std::countr_zero(slab->free_slots));
-      slab->free_slots &= slab->free_slots - 1;
-      if (slab->free_slots == 0) partial_slabs.remove(*slab);
-      memory = memory_of_paged(*slab) + at * slot_bytes;
-    }
-  }
-  if (memory == nullptr) return nullptr;
-  held_.fetch_add(footprint(bytes), std::memory_order_relaxed);
-  allocated_beside_.fetch_add(footprint(bytes), std::memory_order_relaxed);
-  unpoison(memory, footprint(bytes));
-  return memory;
+  const Lock lock{mutex_};
+  SlabList& partial_slabs = partial_paged_[paged_class];
+  if (partial_slabs.front() == nullptr) add_paged(paged_class);
+  Slab* const slab = partial_slabs.front();
+  if (slab == nullptr) return {};
+  const auto at = static_cast<std::size_t>(std::countr_zero(slab->free_slots));
+  slab->free_slots &= slab->free_slots - 1;
+  if (slab->free_slots == 0) partial_slabs.remove(*slab);
+  return {.memory = memory_of_paged(*slab) + at * slot_bytes, .room = slot_bytes};
 }
 
 [[gnu::noinline]] void Arena::free_slot(void* memory, std::size_t bytes) noexcept {
+  auto* const first = static_cast<std::byte*>(memory);
+  const Slab& slab = paged_[static_cast<std::size_t>(first - first_paged()) >> paged_log2];
+  free_paged({.memory = first, .bytes = footprint(bytes), .room = pages_of(slab.size_class) * page_bytes});
+}
+
+void Arena::give_slot(const PagedBlock& block) noexcept {
   // Before anybody else may have it.
-  AddressRange::give_back(memory, footprint(bytes));
-  poison(memory, footprint(bytes));
-  held_.fetch_sub(footprint(bytes), std::memory_order_relaxed);
-  allocated_beside_.fetch_sub(footprint(bytes), std::memory_order_relaxed);
-  const auto offset = static_cast<std::size_t>(static_cast<std::byte*>(memory) - first_paged());
+  AddressRange::give_back(block.memory, block.room);
+  const auto offset = static_cast<std::size_t>(block.memory - first_paged());
   Slab& slab = paged_[offset >> paged_log2];
-  const std::size_t slot_bytes = pages_of(slab.size_class) * page_bytes;
   bool is_empty = false;
   {
     const Lock lock{mutex_};
-    const std::uint64_t slot = std::uint64_t{1} << (offset % paged_slab_bytes) / slot_bytes;
+    const std::uint64_t slot = std::uint64_t{1} << (offset % paged_slab_bytes) / block.room;
     GEOLRU_CHECK((slab.free_slots & slot) == 0);
     slab.free_slots |= slot;
     if (!slab.is_listed) partial_paged_[slab.size_class].push(slab);
@@ -376,25 +386,28 @@ void Arena::add_paged(unsigned paged_class) noexcept {
 
 // -- By themselves -----------------------------------------------------------------------------------
 
-[[gnu::noinline]] void* Arena::allocate_mapped(std::size_t bytes) noexcept {
-  const std::size_t held = footprint(bytes);
-  void* const memory = map_pages(held);
-  if (memory == nullptr) return nullptr;
-  held_.fetch_add(held, std::memory_order_relaxed);
+/// Returns a mapping without resident pages, or an empty block if the system has no memory. The mapping has a
+/// quarter more room than `bytes`, so that a larger value can reuse it.
+PagedBlock Arena::map_block(std::size_t bytes) noexcept {
+  const std::size_t room = pages_for(bytes + bytes / 4) * page_bytes;
+  auto* const memory = static_cast<std::byte*>(map_pages(room, Pages::small_on_demand));
+  if (memory == nullptr) return {};
   holders_.fetch_add(1, std::memory_order_relaxed);
-  allocated_beside_.fetch_add(held, std::memory_order_relaxed);
-  return new (memory) MappedHeader{this, 0} + 1;
+  poison(memory, room);
+  return {.memory = memory, .room = room};
+}
+
+void Arena::unmap_block(const PagedBlock& block) noexcept {
+  unpoison(block.memory, block.room);
+  unmap_pages(block.memory, block.room);
 }
 
 [[gnu::noinline]] void Arena::free_mapped(void* memory, std::size_t bytes) noexcept {
   MappedHeader* const header = static_cast<MappedHeader*>(memory) - 1;
   Arena& arena = *header->arena;
-  const bool is_own = arena.is_of_this_process();
-  unmap_pages(header, footprint(bytes));
-  if (!is_own) return;
-  arena.held_.fetch_sub(footprint(bytes), std::memory_order_relaxed);
-  arena.allocated_beside_.fetch_sub(footprint(bytes), std::memory_order_relaxed);
-  arena.drop_holder();
+  const PagedBlock block{
+      .memory = reinterpret_cast<std::byte*>(header), .bytes = footprint(bytes), .room = header->room};
+  arena.is_of_this_process() ? arena.free_paged(block) : unmap_block(block);
 }
 
 bool Arena::is_consistent() const {
@@ -415,7 +428,7 @@ bool Arena::is_consistent() const {
                  (!slab.is_listed || (!is_free && has_space));
     }
   }
-  return is_sound && allocated == allocated_bytes() && held == held_bytes();
+  return is_sound && allocated == allocated_bytes() && held == held_without_warm();
 }
 
 }  // namespace geolru::crdt

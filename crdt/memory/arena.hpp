@@ -7,6 +7,7 @@
 // - up to 256 KiB: in slots of whole pages, which are given back one by one. Only addresses are lost between
 //   them.
 // - larger ones are mapped by themselves.
+// Some freed blocks of the last two kinds stay resident for reuse; see arena_reuse.cpp.
 #pragma once
 
 #include <algorithm>
@@ -22,6 +23,7 @@
 #include "crdt/memory/size_class.hpp"
 #include "crdt/memory/slab.hpp"
 #include "crdt/memory/table_pages.hpp"
+#include "crdt/memory/warm_blocks.hpp"
 
 namespace geolru::crdt {
 
@@ -34,7 +36,7 @@ class Arena {
   /// Its owner calls `abandon` in the end. Throws std::bad_alloc.
   [[nodiscard]] static Arena* make(std::size_t capacity_bytes);
   /// The owner is done with the arena, which deletes itself once its last block is freed.
-  void abandon() noexcept { drop_holder(); }
+  void abandon() noexcept;
 
   struct Abandon {
     void operator()(Arena* arena) const { arena->abandon(); }
@@ -57,8 +59,13 @@ class Arena {
   }
   /// Footprints of all blocks.
   [[nodiscard]] std::size_t allocated_bytes() const;
-  /// Bytes held from the system for blocks.
-  [[nodiscard]] std::size_t held_bytes() const { return held_.load(std::memory_order_relaxed); }
+  /// Bytes held from the system for blocks, including `warm_bytes`.
+  [[nodiscard]] std::size_t held_bytes() const { return held_without_warm() + warm_bytes(); }
+  /// Bytes of freed blocks above 16 KiB that stay resident for reuse.
+  [[nodiscard]] std::size_t warm_bytes() const { return warm_.bytes(); }
+  /// Gives back the warm blocks that were not reused for a second or two, and those that exceed half of the
+  /// allocated blocks above 16 KiB. The owner calls it periodically.
+  void sweep(WallMs now) noexcept;
   /// Bytes of areas that could not be emptied, since callers still refer to blocks in them.
   [[nodiscard]] std::size_t pinned_bytes() const { return pinned_.load(std::memory_order_relaxed); }
 
@@ -73,12 +80,14 @@ class Arena {
 
   /// Returns whether the arena's memory plus `held_beside`, which the owner uses for other things, exceeds
   /// the capacity, and too much of the arena's memory is unused. Called periodically. Backs off after rounds
-  /// that gained nothing.
+  /// that gained nothing. Compaction ignores warm blocks, which give way by themselves.
   [[nodiscard]] bool should_compact(std::size_t held_beside);
   /// Begins a round by choosing the emptiest areas. Nothing more is allocated in them.
   void begin_compaction(std::size_t held_beside) noexcept;
   /// Returns whether the held memory is so near its bound that the round must hurry.
-  [[nodiscard]] bool is_tight() const { return held_bytes() > held_tight_.load(std::memory_order_relaxed); }
+  [[nodiscard]] bool is_tight() const {
+    return held_without_warm() > held_tight_.load(std::memory_order_relaxed);
+  }
   /// Returns by how much the unused memory exceeds about a tenth of the capacity, while a round is under way
   /// that may release it. Otherwise returns 0.
   [[nodiscard]] std::size_t compaction_lag() const { return is_compacting() ? lag_of_round() : 0; }
@@ -122,7 +131,7 @@ class Arena {
   /// Stands before a block that is mapped by itself.
   struct MappedHeader {
     Arena* arena;
-    std::size_t unused;
+    std::size_t room;  // Size of the mapping.
   };
   /// The first bytes of the range.
   struct Owner {
@@ -161,11 +170,23 @@ class Arena {
   [[nodiscard]] void* allocate_elsewhere(SizeClass size_class, std::size_t own, bool any_stripe) noexcept;
   [[nodiscard]] static std::byte* next_block(const Slab& slab);
   [[nodiscard]] static void* take_block(Stripe& stripe, Slab& slab) noexcept REQUIRES(stripe.mutex);
-  [[nodiscard]] void* allocate_slot(std::size_t bytes) noexcept;
-  [[nodiscard]] void* allocate_mapped(std::size_t bytes) noexcept;
+  [[nodiscard]] void* allocate_after_failure(std::size_t bytes, Home& home);
   void free_in_slab(void* memory) noexcept;
   void free_slot(void* memory, std::size_t bytes) noexcept;
   static void free_mapped(void* memory, std::size_t bytes) noexcept;
+
+  [[nodiscard]] PagedBlock take_slot(std::size_t bytes) noexcept;
+  void give_slot(const PagedBlock& block) noexcept;
+  [[nodiscard]] PagedBlock map_block(std::size_t bytes) noexcept;
+  static void unmap_block(const PagedBlock& block) noexcept;
+
+  [[nodiscard]] void* allocate_paged(std::size_t bytes) noexcept;
+  void free_paged(const PagedBlock& block) noexcept;
+  [[nodiscard]] std::size_t warm_limit() const;
+  [[nodiscard]] PagedBlock take_warm(std::size_t bytes) noexcept;
+  void shed_warm() noexcept;
+  void release_warm_above(std::size_t limit) noexcept;
+  void release(const PagedBlock& block) noexcept;
 
   [[nodiscard]] Slab* take_slab(SizeClass size_class, std::size_t stripe) noexcept;
   [[nodiscard]] bool reopen_area() noexcept REQUIRES(mutex_);
@@ -194,8 +215,10 @@ class Arena {
   }
   [[nodiscard]] std::byte* first_paged() const { return range_.begin() + range_.size() / 2; }
   [[nodiscard]] std::size_t live_bytes(std::size_t area) const;
+  [[nodiscard]] std::size_t held_without_warm() const { return held_.load(std::memory_order_relaxed); }
   [[nodiscard]] std::size_t excess_bytes() const {
-    return held_bytes() - std::min(held_bytes(), allocated_bytes());
+    const std::size_t held = held_without_warm();
+    return held - std::min(held, allocated_bytes());
   }
   [[nodiscard]] std::size_t allowance_for_partial_slabs() const;
   [[nodiscard]] std::size_t excess_max() const;
@@ -215,8 +238,8 @@ class Arena {
   const Slabs slabs_;  // by place
   const Slabs paged_;
   std::vector<Area> areas_;                       // The first has no slab, but the owner's name.
-  std::atomic<std::size_t> holders_{1};           // the owner, and each slab and mapped block in use
-  std::atomic<std::size_t> held_{0};              // bytes
+  std::atomic<std::size_t> holders_{1};           // the owner, and each slab and mapping in use
+  std::atomic<std::size_t> held_{0};              // bytes, without warm blocks
   std::atomic<std::size_t> allocated_beside_{0};  // bytes of slots and of mapped blocks
   std::atomic<std::size_t> pinned_{0};
 
@@ -237,6 +260,10 @@ class Arena {
   unsigned futile_rounds_ = 0;     // the last so many, up to a most
   std::atomic<unsigned> checks_to_skip_{0};
   std::atomic<std::size_t> excess_urgent_{0};  // Above it none is skipped.
+  std::atomic<std::size_t> held_by_owner_{0};  // The last `held_beside` of `should_compact`.
+  std::atomic<bool> is_abandoned_{false};
+
+  alignas(64) WarmBlocks warm_;
 };
 
 }  // namespace geolru::crdt

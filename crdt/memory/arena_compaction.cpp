@@ -73,8 +73,9 @@ std::size_t Arena::lag_of_round() const {
 }
 
 bool Arena::should_compact(std::size_t held_beside) {
+  held_by_owner_.store(held_beside, std::memory_order_relaxed);
   if (range_.size() == 0 || is_compacting()) return false;
-  if (held_bytes() + held_beside <= capacity_ || excess_bytes() <= excess_max()) return false;
+  if (held_without_warm() + held_beside <= capacity_ || excess_bytes() <= excess_max()) return false;
   if (excess_bytes() > excess_urgent_.load(std::memory_order_relaxed)) return true;
   const unsigned left = checks_to_skip_.load(std::memory_order_relaxed);
   if (left != 0) checks_to_skip_.store(left - 1, std::memory_order_relaxed);
@@ -85,7 +86,7 @@ void Arena::begin_compaction(std::size_t held_beside) noexcept {
   // Moves release no pinned area, so those do not count.
   const std::size_t most = capacity_ / 20 * 23 + pinned_bytes();
   const std::size_t bound =
-      std::max(most - std::min(most, held_beside + area_bytes()), held_bytes() + area_bytes() * 3 / 2);
+      std::max(most - std::min(most, held_beside + area_bytes()), held_without_warm() + area_bytes() * 3 / 2);
   held_tight_.store(bound / 20 * 19, std::memory_order_relaxed);
   excess_before_ = excess_bytes();
   const Lock lock{mutex_};

@@ -233,6 +233,7 @@ void StoreCore::sweep(std::size_t slots, WallMs wall) {
     slots -= std::min(slots, step);
     sweep_shard_ = (sweep_shard_ + 1) % shards_.size();
   }
+  arena_->sweep(wall);  // This comes last, because no further sweep may follow if the store is now empty.
 }
 
 }  // namespace geolru::crdt

@@ -86,7 +86,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("memory: stubs move out of an area that is leaving", "crdt/shard/shard_upkeep.cpp",
      "moved += ledger_", "if (false) ledger_"),
     ("memory: blocks that callers held may move though much is held", "crdt/memory/arena_compaction.cpp",
-     "held_bytes() + area_bytes() * 3 / 2", "std::size_t{0}"),
+     "held_without_warm() + area_bytes() * 3 / 2", "std::size_t{0}"),
     ("memory: compaction does not rest while the excess grows", "crdt/memory/arena_compaction.cpp",
      "excess_bytes() > excess_urgent_.load(std::memory_order_relaxed)", "false"),
     ("memory: a small cache has no slabs", "crdt/memory/arena.cpp",

@@ -49,4 +49,27 @@ TEST_CASE("arena: threads allocate, free and compact at the same time, and their
   late.join();
 }
 
+TEST_CASE("arena: threads reuse large blocks during sweeps, and none stays warm", "[arena][threads]") {
+  const Arena::Owned arena{Arena::make(std::size_t{32} << 20)};
+  std::atomic<bool> are_intact{true};
+  const auto work = [&](unsigned number) {
+    std::mt19937_64 random{number};
+    std::array<BlockRef, 4> own;
+    const auto fill = static_cast<char>('a' + number);
+    const std::string value(400'000, fill);
+    for (int i = 0; i < 300; ++i) {
+      BlockRef& block = own[random() % own.size()];
+      if (block && !std::string_view{value}.starts_with(block->value())) are_intact = false;
+      block = BlockRef{Block::make(*arena, "key", {value.data(), 17'000 + random() % 380'000})};
+      if (number == 0 && i % 8 == 0) arena->sweep(WallMs{Ms{100 * i}});
+    }
+  };
+  std::vector<std::thread> threads;
+  for (unsigned number = 0; number < 4; ++number) threads.emplace_back(work, number);
+  for (std::thread& each : threads) each.join();
+  CHECK(are_intact);
+  CHECK(arena->held_bytes() == 0);
+  CHECK(arena->is_consistent());
+}
+
 }  // namespace geolru::crdt
