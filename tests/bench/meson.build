@@ -8,6 +8,8 @@ local_sources = files('local/main.cpp', 'local/subject_geolru.cpp', 'local/subje
   'local/subject_textbook.cpp', 'local/resident.cpp', 'local/traces.cpp', 'local/worst.cpp',
   'local/hot_key.cpp', 'local/service.cpp', 'local/subject_dearer.cpp')
 local_deps = [benchmark_dep, lib_dep, trace_dep, threads_dep, xxhash_dep]
+peer_deps = []
+peer_args = []
 
 if cpp.has_header('boost/unordered/unordered_flat_set.hpp')
   local_sources += files('local/subject_limit.cpp')
@@ -15,15 +17,18 @@ endif
 leveldb_dep = cpp.find_library('leveldb', has_headers : 'leveldb/cache.h', required : false)
 if leveldb_dep.found()
   local_sources += files('local/subject_leveldb.cpp')
-  local_deps += leveldb_dep
+  peer_deps += leveldb_dep
+  peer_args += '-DGEOLRU_HAS_LEVELDB'
 endif
 # Debian 12 has 7.8, and Debian 13 has 9.10. The interface changed several times in between.
 rocksdb_dep = dependency('rocksdb', version : '>= 7.8', required : false)
 if rocksdb_dep.found() and (rocksdb_dep.version().version_compare('< 7.10') or rocksdb_dep.version().version_compare('>= 9'))
   local_sources += files('local/subject_rocksdb.cpp')
-  local_deps += rocksdb_dep.partial_dependency(includes : true, compile_args : true)
-  local_deps += cpp.find_library('rocksdb')
+  peer_deps += rocksdb_dep.partial_dependency(includes : true, compile_args : true)
+  peer_deps += cpp.find_library('rocksdb')
+  peer_args += '-DGEOLRU_HAS_ROCKSDB'
 endif
+local_deps += peer_deps
 tbb_dep = dependency('tbb', required : false)
 if tbb_dep.found()
   local_sources += files('local/subject_tbb.cpp')
@@ -58,8 +63,12 @@ bench_kept = executable('bench-kept', 'kept_main.cpp', dependencies : [lib_dep, 
 bench_turns = executable('bench-turns', 'turns_main.cpp', dependencies : [lib_dep, threads_dep, xxhash_dep],
   include_directories : root_inc, implicit_include_directories : false, build_by_default : false)
 
+bench_large = executable('bench-large', 'large_main.cpp', cpp_args : peer_args,
+  dependencies : [lib_dep, peer_deps, threads_dep, xxhash_dep], include_directories : root_inc,
+  implicit_include_directories : false, build_by_default : false)
+
 bench_targets = [bench_atomic, bench_follower, bench_kept, bench_local, bench_peer, bench_proxy, bench_turns,
-  bench_flood, bench_writes]
+  bench_flood, bench_large, bench_writes]
 if cpp.has_header('valgrind/callgrind.h')
   bench_targets += executable('bench-instructions', 'instructions_main.cpp',
     cpp_args : leveldb_dep.found() ? ['-DGEOLRU_HAS_LEVELDB'] : [],
