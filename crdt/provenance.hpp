@@ -36,9 +36,7 @@ enum class Absence : std::uint8_t {
   turned_away,  ///< The value would have displaced entries that are read here.
   doubtful,     ///< The value may have been overwritten by a forgotten write.
   too_large,    ///< The value is larger than the store can ever hold.
-  /// Evicted without having been read here. Only the eviction rules tell it from `evicted`.
-  evicted_unread,
-  tag_erased,  ///< One of the value's tags was erased.
+  tag_erased,   ///< One of the value's tags was erased.
 };
 
 /// A time span in eight bits: exact below 32 ms, then within a sixteenth, up to 508 s, which stands for all

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "crdt/eviction/ghosts.hpp"
-#include "crdt/provenance.hpp"
 #include "crdt/shard/shard_options.hpp"
 
 namespace geolru::crdt {
@@ -41,9 +40,8 @@ class Traces {
     has_turned_over_ = false;
   }
 
-  /// `absence` is `evicted` or `evicted_unread`.
-  void add(Place place, Absence absence, WallMs now) {
-    filter_.add(absence == Absence::evicted ? marked_as_read(place) : place);
+  void add(Place place, WallMs now) {
+    filter_.add(place);
     if (++added_ * StubBudget::bytes_typical < options_.stubs.kept()) return;
     added_ = 0;
     has_turned_over_ = true;
@@ -52,21 +50,12 @@ class Traces {
   /// Returns whether the traces would have filled the budget as stubs, since this call last returned true.
   [[nodiscard]] bool take_turnover() { return std::exchange(has_turned_over_, false); }
   [[gnu::always_inline]] void prefetch(Place place) const { filter_.prefetch(place); }
-  /// About one other key in 8,000 matches too.
-  [[nodiscard]] bool contains(Place place) const {
-    return filter_.contains(place) || filter_.contains(marked_as_read(place));
-  }
-  /// Removes the trace of a key that had been read here. Returns whether there was one.
-  [[nodiscard]] bool take_read(Place place) { return filter_.take(marked_as_read(place)); }
+  /// About one other key in 16,000 matches too.
+  [[nodiscard]] bool contains(Place place) const { return filter_.contains(place); }
 
   [[nodiscard]] std::size_t bytes() const { return filter_.bytes(); }
 
  private:
-  /// Changes the lowest bit of the fingerprint, which hardly ever selects another word of the filter.
-  [[nodiscard]] static Place marked_as_read(Place place) {
-    return Place{static_cast<std::uint64_t>(place) ^ std::uint64_t{1} << 32};
-  }
-
   Ghosts filter_;
   const ShardOptions& options_;
   WallMs wanted_until_{};

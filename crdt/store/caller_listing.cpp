@@ -98,7 +98,6 @@ Explanation CallerStore::explain_slot(std::string_view key, WallMs wall) {
             .provenance = Provenance::loaded};
   if (!known) return {};
   Explanation explanation{.absence = known.absence(), .meta = locked.meta()};
-  if (explanation.absence == Absence::evicted_unread) explanation.absence = Absence::evicted;
   explanation.provenance = known.cell ? known.block()->provenance() : known.stub->provenance;
   explanation.arrived_after =
       known.cell ? known.block()->arrived_after().get() : known.stub->arrived_after.get();

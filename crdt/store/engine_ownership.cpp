@@ -150,4 +150,11 @@ bool EngineStore::note_read_elsewhere(KeyHash hash) {
   return static_cast<bool>(locked.known.cell);
 }
 
+void EngineStore::note_miss(KeyHash hash) {
+  const Place place = placement_.place_of(hash);
+  Shard& shard = *shards_[shard_of(place)];
+  const std::lock_guard lock{shard.mutex};
+  shard.evictor().aging().note_miss(place);
+}
+
 }  // namespace geolru::crdt

@@ -189,7 +189,8 @@ Applied EngineStore::revive(const Incoming& in, const ApplyRules& rules, WallMs 
     if (is_load != (meta.as_of != meta.stamp.hlc))  // The stub's stamp counts, not the peer's.
       block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load, in.attributes)};
     const Block* const put =
-        shard.revive(key, known, std::move(block), rules.is_missed, {.at = wall, .streams = rules.streams()});
+        shard.revive(key, known, std::move(block), rules.is_missed,
+                     {.at = wall, .streams = rules.streams(), .is_from_afar = rules.is_from_afar});
     if (rules.streams() != Streams::nobody) note_change(key.place);
     applied = Applied::stored;
     return Stored{put, meta.stamp,
@@ -215,6 +216,7 @@ std::optional<Outgoing> EngineStore::show(KeyHash key_hash) {
 
 std::optional<Outgoing> EngineStore::give(KeyHash key_hash, WallMs wall, bool is_for_follower) {
   const LockedKey locked{*this, lookup_key(key_hash)};
+  if (!locked.known.cell) locked.shard.evictor().aging().note_miss(locked.key.place);
   if (!locked.known) return std::nullopt;
   const Block* block = locked.shard.value_to_send(locked.meta(), locked.known.block(), clock_.now(wall));
   if (block == nullptr) return std::nullopt;

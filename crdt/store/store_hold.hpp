@@ -32,6 +32,8 @@ struct StoreCore::Debt {
   std::size_t spared_weight = 0;
   bool checks_compaction = false;
   unsigned failed_searches = 0;
+  std::size_t further_searches =
+      0;  ///< Number of failed searches that a large value may make beyond the limit.
   /// A call samples its victims until one of them is not cold. It then searches for cold entries, and takes any
   /// victim only if that fails.
   enum class Victims : std::uint8_t { sampled_cold, searched_cold, any } victims = Victims::sampled_cold;

@@ -5,9 +5,11 @@
 namespace geolru::gossip {
 
 void Fetcher::fetch(Now now, std::span<const FetchRequest> requests) {
-  for (const FetchRequest& request : requests)
+  for (const FetchRequest& request : requests) {
+    store_.note_miss(request.hash);
     serve(now, {.request = request,
                 .give_up_at = now.steady + std::max(options_.fetch_timeout, request.patience)});
+  }
   sources_.send_requests(now);
 }
 

@@ -149,6 +149,7 @@ bool Replica::revive(Now now, const Link& link, const crdt::Incoming& record, Re
     crdt::ApplyRules rules = rules_for(link, how.is_late);
     rules.relay = how.relays;
     rules.is_missed = how.is_missed;
+    rules.is_from_afar = !how.is_missed && !link.is_near();
     applied = store_.revive(record, rules, now.wall);
   }
   return applied == crdt::Applied::stored;

@@ -37,7 +37,6 @@ Why::State to_state(const crdt::Explanation& explanation) {
     case crdt::Absence::never_came:
       return Why::State::without;
     case crdt::Absence::evicted:
-    case crdt::Absence::evicted_unread:
       return Why::State::evicted;
     case crdt::Absence::turned_away:
       return Why::State::turned_away;

@@ -27,6 +27,7 @@ TEST_CASE("admission: a flood from elsewhere leaves the readers here what they u
   for (int i = 1; i <= 1'000; ++i) {
     REQUIRE(arrives(store, "r" + std::to_string(i), i) == Applied::stored);
     REQUIRE(store.stats().live <= 10);
+    for (int k = 0; k < 6 && i % 100 == 50; ++k) REQUIRE(value_at(store, "mine" + std::to_string(k), at(i)));
   }
   for (int i = 0; i < 6; ++i) REQUIRE(store.ttl("mine" + std::to_string(i), at(1'000)));
   REQUIRE_FALSE(store.ttl("unread", at(1'000)));
@@ -114,7 +115,8 @@ TEST_CASE("admission: the bytes hold, also across shards", "[store]") {
       arrives(store, "r" + std::to_string(i), i, 20'000);
       REQUIRE(store.stats().bytes <= 4 << 20);
     }
-    if (shards == 1) REQUIRE(store.stats().turned_away > 0);
+    if (shards != 1) continue;
+    for (int i = 100; i < 250; ++i) REQUIRE(store.ttl("more" + std::to_string(i), at(1'300)));
   }
 }
 

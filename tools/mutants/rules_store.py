@@ -37,7 +37,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "  if (admitted.get().ms() + retention_ <= now) {\n",
      "  if (admitted.get().ms() > now + retention_) {\n"),
     ("eviction: the stub stays", "crdt/shard/shard_upkeep.cpp",
-     "make_stub(cell, absence, batch);", "drop_entry(cell, options_.place_of(*cell.block()));"),
+     "make_stub(cell, Absence::evicted, batch);", "drop_entry(cell, options_.place_of(*cell.block()));"),
     ("traces: only for an acknowledged write", "crdt/shard/stub_ledger.cpp",
      "  if (stamp > acknowledged) return false;\n", ""),
     ("traces: a GC horizon covers the write", "crdt/shard/stub_ledger.cpp",
