@@ -67,8 +67,11 @@ bench_large = executable('bench-large', 'large_main.cpp', cpp_args : peer_args,
   dependencies : [lib_dep, peer_deps, threads_dep, xxhash_dep], include_directories : root_inc,
   implicit_include_directories : false, build_by_default : false)
 
+bench_locality = executable('bench-locality', 'locality/main.cpp', dependencies : sim_dep,
+  implicit_include_directories : false, build_by_default : false)
+
 bench_targets = [bench_atomic, bench_follower, bench_kept, bench_local, bench_peer, bench_proxy, bench_turns,
-  bench_flood, bench_large, bench_writes]
+  bench_flood, bench_large, bench_locality, bench_writes]
 if cpp.has_header('valgrind/callgrind.h')
   bench_targets += executable('bench-instructions', 'instructions_main.cpp',
     cpp_args : leveldb_dep.found() ? ['-DGEOLRU_HAS_LEVELDB'] : [],
