@@ -1,4 +1,5 @@
 // Shares a cache between threads, for a build with ThreadSanitizer. With an argument, its loader has a data race.
+#include <atomic>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -10,7 +11,11 @@ int unguarded_loads = 0;
 
 int main(int argc, char**) {
   geolru::Cache cache{{.capacity_bytes = 200 << 10}};
+  std::atomic<int> loaders{0};
   const auto load = [&](std::string_view) -> std::optional<std::string> {
+    // The loaders must overlap, or the cache's locks would order them. Relaxed operations order nothing.
+    loaders.fetch_add(1, std::memory_order_relaxed);
+    while (loaders.load(std::memory_order_relaxed) < 2) std::this_thread::yield();
     if (argc > 1) ++unguarded_loads;
     return std::string(500, 'l');
   };
