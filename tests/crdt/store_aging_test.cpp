@@ -102,6 +102,20 @@ TEST_CASE("aging: a standby holds the latest writes after two turnovers, despite
   if (eviction == Eviction::lru) CHECK(full.read(full.old.back()));
 }
 
+TEST_CASE("aging: remote writes never displace the entries that are read all the time", "[aging]") {
+  const Keys kind = GENERATE(Keys::without_owners, Keys::all_owned, Keys::divided);
+  const Eviction eviction = GENERATE(Eviction::lru, Eviction::sieve);
+  const std::size_t shards = GENERATE(1, 4);
+  CAPTURE(kind, eviction, shards);
+  Full full{kind, eviction, shards};
+  const auto hot = std::span{full.old}.last(200);
+  for (int i = 0; i < 2 * room; ++i) {
+    if (i % 50 == 0) std::ranges::for_each(hot, [&](const std::string& key) { full.read(key); });
+    full.arrive();
+  }
+  CHECK(full.held(hot) >= (eviction == Eviction::lru ? 200 : 150));
+}
+
 TEST_CASE("aging: a burst does not make a standby", "[aging]") {
   Full full{GENERATE(Keys::without_owners, Keys::all_owned)};
   full.pace = 0;
