@@ -17,8 +17,8 @@ from test_outages import DJANGOS, OURS
 from test_servers import stack  # noqa: F401
 
 
-@pytest.mark.parametrize("engine", [OURS, DJANGOS])
-def test_loads_run_and_nobody_is_logged_out(stack, monkeypatch, engine):  # noqa: F811
+def begin_copy(stack, monkeypatch, engine):  # noqa: F811
+    """Returns the member that copies, the narrow relay to its source, and the cookies of 20 sessions."""
     monkeypatch.setattr(geolru._outage, "_WAIT_SECONDS", 0.2)
     stack.enter_context(override_settings(SESSION_ENGINE=engine, SESSION_COOKIE_AGE=3600))
     port = stack.enter_context(reserved_port())
@@ -30,6 +30,26 @@ def test_loads_run_and_nobody_is_logged_out(stack, monkeypatch, engine):  # noqa
             source.set(f"page:{number}", bytes(10_000))
     stack.enter_context(django_caches("site", region="eu", seeds=[relay.address], connect_timeout=2))
     copying = stack.enter_context(caches["default"].cache)
+    return copying, relay, cookies
+
+
+def test_a_read_that_times_out_just_before_the_copy_ends_is_no_logout(stack, monkeypatch):  # noqa: F811
+    copying, relay, cookies = begin_copy(stack, monkeypatch, DJANGOS)
+    replica, silences = copying._own(), []
+
+    def end_copy(since):
+        silences.append(since)
+        relay.bytes_per_s = None
+        eventually(lambda: not copying.health().joining, "the copy")
+
+    monkeypatch.setattr(replica.outage, "note_silence", end_copy)
+    assert {serve(who, cookie)[0] for cookie in cookies} == {"Ada"}
+    assert silences
+
+
+@pytest.mark.parametrize("engine", [OURS, DJANGOS])
+def test_loads_run_and_nobody_is_logged_out(stack, monkeypatch, engine):  # noqa: F811
+    copying, relay, cookies = begin_copy(stack, monkeypatch, engine)
     time.sleep(2.5)
     assert copying.health().joining
     assert copying.get_or_load("row", lambda key: "loaded") == "loaded"

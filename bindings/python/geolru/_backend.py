@@ -90,6 +90,7 @@ class Backend:
         """With `waits`, asks again while nobody answers, for as long as the present outage allows."""
         timeout = self._cache._own().outage.timeout() if waits else None
         while True:
+            was_joining = waits and not self._raises and self._cache.health().joining
             fetched: Fetched = yield Fetch(tuple(keys), reach or self._reach, timeout)
             found = {key: value for key, value in zip(keys, fetched.values) if value is not MISSING}
             if not waits or found or fetched.is_answered:
@@ -97,7 +98,9 @@ class Backend:
             if self._raises:
                 raise Unreachable.of_fetch()
             # Django's own engine takes any error for a logout, so it waits out a copy that still advances.
-            if not self._cache.health().joining:
+            # The copy may also have ended just after the fetch did.
+            health = self._cache.health()
+            if not (health.joining or (was_joining and health.ready)):
                 return found
             timeout = _COPY_CHECK_MS
 
