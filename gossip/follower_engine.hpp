@@ -19,11 +19,11 @@ class FollowerEngine final : public Engine, Component {
                 Quoted{options_.cluster}, ", origin ", store_.self());
   }
 
-  void resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
+  void resolved(Now, const std::string& name, const std::vector<Address>& addresses,
                 const std::string& problem) override {
-    following_.search().on_resolved(now, name, addresses, problem);
+    following_.resolved(name, addresses, problem);
   }
-  void connected(Now now, LinkId link) override { following_.search().on_connected(now, link); }
+  void connected(Now now, LinkId link) override { following_.connected(now, link); }
   void disconnected(Now now, LinkId link, const std::string& reason) override {
     following_.disconnected(now, link, reason);
   }

@@ -30,6 +30,8 @@ inline constexpr Ms rows_linger{10'000};
 
 /// How long a follower waits for an answer from the member that serves it, or for a replacement member.
 inline constexpr Ms member_wait{1'000};
+/// A follower's search gives a silent address this long before it settles for a worse member.
+inline constexpr Ms address_wait{500};
 /// A guest waits this long for a better region that lags, and makes no progress.
 inline constexpr Ms guest_patience{30'000};
 

@@ -85,6 +85,8 @@ struct Send {
 /// Asks the driver to deliver the queued frames and close the connection. The engine expects no answer.
 struct Disconnect {
   LinkId link;
+  /// The link is not needed. Its frames need not arrive, and an unfinished handshake is no failure.
+  bool is_abandoned = false;
 };
 /// How far a fetch may go. See geolru::Reach.
 enum class Reach : std::uint8_t { automatic, region, everywhere };

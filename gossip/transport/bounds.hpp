@@ -60,7 +60,7 @@ inline constexpr std::chrono::microseconds bbr_round_trip_min{5'000};
 /// Interval at which the round trips of connections are compared with `bbr_round_trip_min`.
 inline constexpr Ms round_trip_check{2'000};
 
-inline constexpr std::size_t lookups_at_once_max = 4;
+inline constexpr std::size_t lookups_at_once_max = 16;
 /// A DNS lookup that takes this long is considered stuck, and no longer counts against `lookups_at_once_max`.
 /// Its thread cannot be cancelled, so it still counts against `lookup_threads_max`.
 inline constexpr Ms lookup_stuck{30'000};

@@ -16,9 +16,15 @@ FollowerUpdate without_row(FollowerUpdate answer) {
 
 }  // namespace
 
+void Following::resolved(const std::string& name, const std::vector<Address>& addresses,
+                         const std::string& problem) {
+  names_.on_resolved(name, addresses);
+  search_.on_resolved(name, addresses.empty() ? std::optional{Words{problem}} : std::nullopt);
+}
+
 void Following::receive(Now now, LinkId from, const Received& message) {
   if (search_.has(from)) {
-    if (auto found = search_.on_message(now, message)) attach(now, *std::move(found));
+    if (auto found = search_.on_message(now, from, message)) attach(now, *std::move(found));
   } else if (member_ && member_->link == from) {
     heard(now, from);
     if (const auto* update = std::get_if<FollowerUpdate>(&message)) on_update(now, *update);
@@ -38,7 +44,7 @@ void Following::heard(Now now, LinkId from) {
 void Following::disconnected(Now now, LinkId link, const std::string& reason) {
   if (search_.has(link)) {
     search_.fail(
-        now,
+        link,
         link == refused_
             ? Words{"the TLS handshake was refused; check the cluster name, and the secret or certificates"}
             : Words{reason, reason == "closed by the peer" ? Words{" (is this follower's secret missing?)"}
@@ -51,7 +57,7 @@ void Following::disconnected(Now now, LinkId link, const std::string& reason) {
   }
 }
 
-void Following::attach(Now now, MemberSearch::Contact contact) {
+void Following::attach(Now now, Contact contact) {
   if (member_) {
     if (next_member_) outbox_.add(Disconnect{next_member_->link});
     next_member_ = std::move(contact);
@@ -123,7 +129,7 @@ void Following::part_if_due(Now now) {
 void Following::lose_member(Now now, const std::string& reason, bool is_goodbye) {
   const bool was_attached = has_member();
   if (was_attached) store_.drop_copies(crdt::clear_hash);
-  const MemberSearch::Contact lost = *std::exchange(member_, std::nullopt);
+  const Contact lost = *std::exchange(member_, std::nullopt);
   state_ = State::searching;
   timers_.now(Timer::following);
   outbox_.add(Disconnect{lost.link});
@@ -174,7 +180,8 @@ void Following::wake(Now now) {
     review_calls(now);
   }
   if (leave_by_) leave(now, {});
-  if (timers_.is_due(Timer::search, now.steady) && !gone()) search_.on_tick(now);
+  if (!timers_.is_due(Timer::search, now.steady) || gone()) return;
+  if (auto found = search_.on_tick(now)) attach(now, *std::move(found));
 }
 
 void Following::leave(Now now, Ms timeout) {
@@ -185,6 +192,7 @@ void Following::leave(Now now, Ms timeout) {
   if (now.steady < *leave_by_ && (has_member() || !is_drained())) return;
   while (member_) lose_member(now, "it has not said goodbye in time", false);
   state_ = State::gone;
+  search_.stop();
   while (!calls_.empty()) give_up(now, calls_.begin());
   stats_.writes_unsent_at_close += listed_.size();
   if (listed_.size() != 0)

@@ -21,15 +21,17 @@ class Following : Component {
  public:
   Following(Context& context, Now now, ClusterView& cluster)
       : Component{context},
-        search_{context, now},
+        names_{context},
+        search_{context, now, names_},
         copies_{context, now, cluster},
         listed_{context},
         patient_until_{now.steady + options_.connect_timeout} {}
 
-  [[nodiscard]] MemberSearch& search() { return search_; }
   [[nodiscard]] const FollowerCopies& copies() const { return copies_; }
 
   /// FollowerEngine calls these methods. engine.hpp documents them.
+  void resolved(const std::string& name, const std::vector<Address>& addresses, const std::string& problem);
+  void connected(Now now, LinkId link) { search_.on_connected(now, link); }
   void receive(Now now, LinkId from, const Received& message);
   void disconnected(Now now, LinkId link, const std::string& reason);
   void refused_credentials(LinkId link) { refused_ = link; }
@@ -98,7 +100,7 @@ class Following : Component {
   [[nodiscard]] bool is_guest() const { return member_ && member_->hello->region != options_.region; }
   [[nodiscard]] bool loads_alone(const Call& call) const;
   [[nodiscard]] bool keeps_copy(const Call& call) const;
-  void attach(Now now, MemberSearch::Contact contact);
+  void attach(Now now, Contact contact);
   void on_update(Now now, const FollowerUpdate& update);
   void tell(Now now, Errand errand, Hlc time = {});
   void report_hits(Now now);
@@ -124,13 +126,14 @@ class Following : Component {
   void on_part_answered(Now now, const FollowerUpdate& answer);
   void interrupt_repetition(Now now, bool is_goodbye);
 
+  Names names_;
   MemberSearch search_;
   FollowerCopies copies_;
   WriteList listed_;
   std::optional<Part> part_;
   std::size_t part_bytes_ = part_bytes_first;
   State state_ = State::searching;
-  std::optional<MemberSearch::Contact> member_, next_member_;
+  std::optional<Contact> member_, next_member_;
   SteadyMs attaching_since_{}, heard_at_{}, told_at_{};
   SteadyMs patient_until_;  // The time at which calls stop waiting for a link to a member.
   std::optional<SteadyMs> suspected_at_, leave_by_;

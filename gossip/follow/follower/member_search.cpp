@@ -5,7 +5,6 @@
 #include <tuple>
 
 #include "crdt/base/mix.hpp"
-#include "gossip/core/address.hpp"
 
 namespace geolru::gossip {
 namespace {
@@ -14,9 +13,8 @@ constexpr Backoff search_retry{Ms{20}, Ms{1'000}};
 /// A follower looks for a better member at about these intervals.
 constexpr Backoff return_retry{Ms{4'000}, Ms{4'000}}, guest_retry{Ms{1'000}, Ms{1'000}};
 /// Timeout for a contacted node's answer. It grows with each failed round of the search.
-constexpr Backoff contact_wait{Ms{500}, Ms{8'000}};
+constexpr Backoff contact_wait{timing::address_wait, Ms{8'000}};
 constexpr Ms contact_wait_abroad{2'000};
-constexpr std::size_t named_failures_max = 8;
 
 bool lists_serving_neighbour(const Members& members, const Hello& sender) {
   return std::ranges::any_of(members.members, [&](const Member& member) {
@@ -25,6 +23,21 @@ bool lists_serving_neighbour(const Members& members, const Hello& sender) {
 }
 
 }  // namespace
+
+Hello hello_of_follower(Now now, const EngineOptions& options, const crdt::EngineStore& store) {
+  return {.cluster = options.cluster,
+          .max_ttl = store.options().max_ttl,
+          .max_drift = store.options().max_drift,
+          .origin = store.self(),
+          .region = options.region,
+          .name = options.name,
+          .wall = now.wall,
+          .version_lowest = protocol_version_of_followers,
+          .follows = true,
+          .other_max_ttl = store.options().other_max_ttl};
+}
+
+// -- Ranks -------------------------------------------------------------------------------------------
 
 void MemberSearch::learn(Now now, const Members& members, const Hello& sender) {
   fallback_.learn(now, members, sender, present_.has_value());
@@ -50,51 +63,105 @@ void MemberSearch::learn(Now now, const Members& members, const Hello& sender) {
   has_known_member_ = has_known_member_ || !members_.empty();
 }
 
-/// Returns the addresses that this round has not tried yet, best first. If the follower has a member at home,
-/// returns only the addresses that rank above that member.
-std::vector<std::string> MemberSearch::targets() const {
+std::vector<std::string> MemberSearch::ranking() const {
   std::vector<std::string> all = members_;
-  const bool is_home = present_ && !is_guest();
-  if (!options_.preferred_member.empty() && !(is_home && doubts_member_))
+  if (!options_.preferred_member.empty() && !(present_ && !is_guest() && doubts_member_))
     all.insert(all.begin(), options_.preferred_member);
-  if (!is_home) all.insert(all.end(), options_.seeds.begin(), options_.seeds.end());
-  const auto is_present = [&](const std::string& each) {
-    return is_home && (each == present_->target || each == present_->hello->address);
-  };
-  all.erase(std::ranges::find_if(all, is_present), all.end());
-  std::erase_if(all,
-                [&](const std::string& each) { return tried_.contains(each) || fallback_.is_foreign(each); });
+  std::erase_if(all, [&](const std::string& each) { return std::ranges::count(lost_, each) != 0; });
   return all;
 }
 
-void MemberSearch::on_tick(Now now) {
-  if (contact_) {
-    const bool is_suspect = !has_known_member_ && contact_->link != LinkId{};
-    return fail(now, Words{"no answer in time",
-                           is_suspect ? Words{" (a firewall, or the port for Redis clients?)"} : Words{}});
+/// The contact must have answered.
+Dials::Targets MemberSearch::ranked_above(const Contact& contact) const {
+  std::vector<std::string> all = ranking();
+  const auto is_own = [&](const std::string& each) {
+    return each == contact.target || each == contact.hello->address;
+  };
+  all.erase(std::ranges::find_if(all, is_own), all.end());
+  std::erase_if(all, [&](const std::string& each) { return fallback_.is_foreign(each); });
+  return {std::move(all)};
+}
+
+Dials::Targets MemberSearch::targets_at_home() const {
+  if (present_ && !is_guest()) return ranked_above(*present_);
+  std::vector<std::string> all = ranking();
+  all.insert(all.end(), options_.seeds.begin(), options_.seeds.end());
+  std::erase_if(all, [&](const std::string& each) { return std::ranges::count(lost_, each) != 0; });
+  // The lost member may still be running, so it is tried before any other region.
+  if (!lost_.empty()) all.push_back(lost_.front());
+  std::erase_if(all, [&](const std::string& each) { return fallback_.is_foreign(each); });
+  return {std::move(all)};
+}
+
+bool MemberSearch::is_return(const Hello& hello) const {
+  return present_ && fallback_.rank_of(hello.region) < fallback_.rank_of(present_->hello->region);
+}
+
+Dials::Attempt* MemberSearch::best_held() {
+  Attempt* best = nullptr;
+  const auto rank_of = [&](const Attempt& attempt) {
+    return std::pair{fallback_.rank_of(attempt.hello->region), ranked_above(attempt).names.size()};
+  };
+  for (Attempt& each : dials_.attempts()) {
+    if (each.stage == Stage::held && (best == nullptr || rank_of(each) < rank_of(*best))) best = &each;
   }
+  return best;
+}
+
+// -- Rounds ------------------------------------------------------------------------------------------
+
+std::optional<Contact> MemberSearch::on_tick(Now now) {
+  timers_.set(Timer::search, now.steady < resumes_at_ ? resumes_at_ : SteadyMs::max());
+  if (now.steady < resumes_at_) return std::nullopt;
+  while (const Attempt* const overdue = dials_.find_overdue(now)) fail(overdue->link, no_answer());
+  const auto is_in_trial = [](const Attempt& each) {
+    return each.stage == Stage::on_trial || (each.stage == Stage::awaited && each.has_passed != Origin::none);
+  };
+  if (std::ranges::any_of(dials_.attempts(), is_in_trial)) return std::nullopt;
+  if (Attempt* const best = best_held()) {
+    const Dials::Targets better = ranked_above(*best);
+    const SteadyMs held_until = best->since + timing::address_wait;
+    if (best->hello->region != options_.region || now.steady >= held_until || dials_.have_had_time(now, better))
+      return choose(now, *best);
+    dials_.pursue(now, better, wait_for(false));
+    // The lookup of a better target may have been hopeless from the start.
+    timers_.schedule_by(Timer::search, dials_.have_had_time(now, better) ? now.steady : held_until);
+    return std::nullopt;
+  }
+  const Dials::Targets home = targets_at_home();
+  dials_.pursue(now, home, wait_for(false));
+  if (dials_.have_had_time(now, home) && !pursues_abroad(now) && dials_.attempts().empty()) end_round(now);
+  return std::nullopt;
+}
+
+/// Most rounds of a guest are quick, while every second, fourth and eighth waits longer for a slow home.
+Ms MemberSearch::wait_for(bool is_abroad) const {
+  const Ms wait = contact_wait.after(is_guest() ? std::countr_zero(rounds_as_guest_) : rounds_failed_);
+  return std::min(is_abroad ? std::max(wait, contact_wait_abroad) : wait, options_.connect_timeout);
+}
+
+/// Tries one region at a time, because a host's word that the better regions are gone must be fresh. Returns false
+/// if none is left.
+bool MemberSearch::pursues_abroad(Now now) {
   const std::size_t ranks =
       present_ ? fallback_.rank_of(present_->hello->region) + (doubts_member_ ? 1 : 0) : SIZE_MAX;
-  if (const std::vector<std::string> left = targets(); !left.empty()) {
-    contact_ = Contact{.target = *tried_.insert(left.front()).first};
-  } else if (fallback_.is_enabled() && !present_ && !skipped_.empty()) {
-    // The lost member may still be running, so it is tried again before any other region.
-    contact_ = Contact{.target = std::exchange(skipped_, {})};
-  } else if (const std::optional<std::string> abroad = fallback_.next_target(ranks)) {
-    contact_ = Contact{.target = *abroad, .is_abroad = true};
-  } else {
-    return end_round(now);
+  if (!abroad_) abroad_ = fallback_.next_target(ranks);
+  for (; abroad_; abroad_ = fallback_.next_target(ranks)) {
+    const Dials::Targets target{{*abroad_}, true};
+    dials_.pursue(now, target, wait_for(true));
+    if (!dials_.have_had_time(now, target) || std::ranges::any_of(dials_.attempts(), &Attempt::is_abroad))
+      return true;
   }
-  if (is_numeric(contact_->target)) return on_resolved(now, contact_->target, {contact_->target}, {});
-  timers_.set(Timer::search, now.steady + options_.connect_timeout);
-  outbox_.add(Resolve{contact_->target});
+  return false;
 }
 
 void MemberSearch::end_round(Now now) {
+  note_unanswered();
   if (!fallback_.end_round()) ++rounds_as_guest_;
-  silent_rounds_ -= silent_rounds_ != 0 ? 1 : 0;
-  tried_.clear();
-  if (started_at_ && !present_ && !has_known_member_ && !was_refused_ &&
+  failures_.end_round();
+  dials_.end_round();
+  lost_.clear();
+  if (started_at_ && !present_ && !has_known_member_ && !failures_.has_refusal() &&
       now.steady - *started_at_ >= options_.connect_timeout) {
     started_at_.reset();
     outbox_.log(now, Severity::error, Topic::no_member, std::string_view{},
@@ -103,82 +170,85 @@ void MemberSearch::end_round(Now now) {
   }
   if (!present_ && rounds_failed_ >= 5)
     outbox_.log(now, Severity::warning, Topic::seed_unreachable, std::string_view{},
-                "this follower has no member, and caches nothing: ", describe_failures());
+                "this follower has no member, and caches nothing: ", failures_.describe());
   const Backoff& retry = !present_ ? search_retry : is_guest() && expects_home() ? guest_retry : return_retry;
-  timers_.set(Timer::search, now.steady + retry.jittered(present_ ? 0 : rounds_failed_++, random_));
+  resumes_at_ = now.steady + retry.jittered(present_ ? 0 : rounds_failed_++, random_);
+  timers_.set(Timer::search, resumes_at_);
 }
 
-void MemberSearch::on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
-                               const std::string& problem) {
-  if (!has(LinkId{}) || contact_->target != name) return;
-  addresses_ = addresses;
-  addresses.empty() ? fail(now, Words{problem}) : dial_next(now);
+void MemberSearch::on_member_lost(const Contact& lost, bool was_attached) {
+  dials_.abandon();
+  present_.reset();
+  resumes_at_ = {};
+  timers_.now(Timer::search);
+  if (!was_attached) return;
+  started_at_.reset();
+  lost_ = {lost.target, lost.hello->address};
+  abroad_.reset();
+  rounds_failed_ = 0;
+  dials_.end_round();
+  fallback_.end_round();
+  failures_.forget_reasons();
+  failures_.add(lost.target, Words{"the link was lost"});
 }
 
-void MemberSearch::dial_next(Now now) {
-  if (!contact_->is_abroad)
-    std::erase_if(addresses_, [&](const Address& each) { return fallback_.is_foreign(each); });
-  if (contact_->link != LinkId{}) outbox_.add(Disconnect{std::exchange(contact_->link, {})});
-  if (addresses_.empty()) return hang_up();
-  std::swap(addresses_[random_.below(addresses_.size())], addresses_.back());
-  contact_ = Contact{links_.next_id(), contact_->target, contact_->is_abroad, addresses_.back()};
-  // Most rounds of a guest are quick, while every second, fourth and eighth waits longer for a slow home.
-  const Ms wait = contact_wait.after(is_guest() ? std::countr_zero(rounds_as_guest_) : rounds_failed_);
-  timers_.set(Timer::search,
-              now.steady + std::min(contact_->is_abroad ? std::max(wait, contact_wait_abroad) : wait,
-                                    options_.connect_timeout));
-  outbox_.add(Dial{contact_->link, contact_->address});
-  addresses_.pop_back();
+// -- Answers -----------------------------------------------------------------------------------------
+
+void MemberSearch::on_resolved(const std::string& name, const std::optional<Words>& problem) {
+  timers_.now(Timer::search);
+  if (!problem || !dials_.has_pursued(name)) return;
+  failures_.add(name, *problem);
+  if (name != abroad_) failures_.note_silent_home();
 }
 
 void MemberSearch::on_connected(Now now, LinkId link) {
-  if (!has(link)) return;
-  contact_->measured_at = now.steady;
-  outbox_.send(link, Hello{.cluster = options_.cluster,
-                           .max_ttl = store_.options().max_ttl,
-                           .max_drift = store_.options().max_drift,
-                           .origin = store_.self(),
-                           .region = options_.region,
-                           .name = options_.name,
-                           .wall = now.wall,
-                           .version_lowest = protocol_version_of_followers,
-                           .follows = true,
-                           .other_max_ttl = store_.options().other_max_ttl});
+  Attempt* const attempt = dials_.find(link);
+  if (attempt == nullptr) return;
+  attempt->measured_at = now.steady;
+  outbox_.send(link, hello_of_follower(now, options_, store_));
 }
 
-std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Received& message) {
-  if (contact_->is_on_trial) {
-    if (const auto* first = std::get_if<FollowerUpdate>(&message)) on_trial(now, *first);
+std::optional<Contact> MemberSearch::on_message(Now now, LinkId link, const Received& message) {
+  Attempt& attempt = *dials_.find(link);
+  if (const auto* goodbye = std::get_if<Goodbye>(&message)) {
+    fail(link, Words{Quoted{goodbye->reason}}, attempt.stage == Stage::awaited);
+  } else if (attempt.stage == Stage::on_trial) {
+    if (const auto* first = std::get_if<FollowerUpdate>(&message)) on_trial(now, attempt, *first);
   } else if (const auto* hello = std::get_if<Hello>(&message)) {
-    contact_->round_trip = now.steady - contact_->measured_at;
-    contact_->hello = *hello;
-    if (const auto found = hello->version < protocol_version_of_followers
-                               ? Mismatch{Words{"it is older than version 0.4"}}
-                               : mismatch(*hello, options_, store_.options())) {
-      if (found->severity == Severity::error)
-        outbox_.log(now, Severity::error, Topic::node_refused, contact_->target, "refuse ", contact_->target,
-                    ": ", found->reason, found->remedy);
-      fail(now, Words{found->reason, found->remedy}, true);
-    }
-  } else if (const auto* goodbye = std::get_if<Goodbye>(&message)) {
-    fail(now, Words{Quoted{goodbye->reason}}, true);
-  } else if (const auto* members = std::get_if<Members>(&message); members != nullptr && contact_->hello) {
-    return on_members(now, *members);
+    on_hello(now, attempt, *hello);
+  } else if (const auto* members = std::get_if<Members>(&message); members != nullptr && attempt.hello) {
+    on_members(now, attempt, *members);
   }
-  return std::nullopt;
+  return on_tick(now);
 }
 
-std::optional<MemberSearch::Contact> MemberSearch::on_members(Now now, const Members& members) {
-  const Hello& hello = *contact_->hello;
+void MemberSearch::on_hello(Now now, Attempt& attempt, const Hello& hello) {
+  attempt.round_trip = now.steady - attempt.measured_at;
+  attempt.hello = hello;
+  const auto found = hello.version < protocol_version_of_followers
+                         ? Mismatch{Words{"it is older than version 0.4"}}
+                         : mismatch(hello, options_, store_.options());
+  if (!found) return;
+  if (found->severity == Severity::error)
+    outbox_.log(now, Severity::error, Topic::node_refused, attempt.target, "refuse ", attempt.target, ": ",
+                found->reason, found->remedy);
+  fail(attempt.link, Words{found->reason, found->remedy}, true);
+}
+
+/// Holds the attempt if its member would do, and ends it otherwise.
+void MemberSearch::on_members(Now now, Attempt& attempt, const Members& members) {
+  const Hello& hello = *attempt.hello;
   const auto own = std::ranges::find(members.members, hello.origin, &Member::origin);
   const bool serves = own != members.members.end() && own->serves, is_home = hello.region == options_.region;
-  fallback_.on_answer(contact_->address, hello, serves);
+  fallback_.on_answer(attempt.address, hello, serves);
   if (!present_) learn(now, members, hello);
   const bool has_company = lists_serving_neighbour(members, hello);
   // A member that stands aside still takes a follower that has reached no other.
   const bool is_last_resort = !present_ && is_home && rounds_failed_ >= 2 && hello.serves && has_company;
-  const bool returns =
-      present_ && fallback_.rank_of(hello.region) < fallback_.rank_of(present_->hello->region);
+  const bool may_go_abroad =
+      attempt.is_abroad && best_held() == nullptr && dials_.have_had_time(now, targets_at_home());
+  const bool is_gain =
+      !present_ || is_return(hello) || (has_company && hello.region == present_->hello->region);
   // Once the region has had a serving member, other nodes that cannot take this follower are no sign of a
   // wrong configuration. They are only tried because that member is down.
   if (!fallback_.is_listed(hello.region)) {
@@ -186,91 +256,90 @@ std::optional<MemberSearch::Contact> MemberSearch::on_members(Now now, const Mem
                                            : Words{"; if it runs there, set region to ", Quoted{hello.region},
                                                    " on the follower"};
     fail(
-        now,
+        attempt.link,
         Words{"region differs: ", Quoted{hello.region}, " there, ", Quoted{options_.region}, " here", remedy},
         !has_known_member_);
   } else if (!serves && !is_last_resort) {
-    fail(now,
+    fail(attempt.link,
          hello.serves ? Words{"it is joining or leaving, or stands aside"}
                       : Words{"it lacks the option serve_followers"},
          !hello.serves && !has_known_member_);
-  } else if (!is_home && !(contact_->is_abroad && targets().empty())) {
-    dial_next(now);
+  } else if (!is_gain || !(is_home || may_go_abroad)) {
+    dials_.hang_up(attempt);
   } else if (!is_home && !present_ && !fallback_.agrees(members, hello)) {
-    fail(now, Words{"it is a fallback, and reports that a preferred region is still up"});
-  } else if (returns && contact_->has_passed != hello.origin) {
-    contact_->is_on_trial = true;
-    outbox_.send(contact_->link, FollowerCall{.errand = errand::Attach{}});
-  } else if (present_ && !returns && !(has_company && hello.region == present_->hello->region)) {
-    hang_up();
+    fail(attempt.link, Words{"it is a fallback, and reports that a preferred region is still up"});
   } else {
-    return accept(now, serves);
+    attempt.stage = Stage::held;
+    attempt.since = now.steady;
   }
-  return std::nullopt;
 }
 
-std::optional<MemberSearch::Contact> MemberSearch::accept(Now now, bool may_defer) {
-  const std::optional<Contact> earlier = std::exchange(present_, contact_);
-  if (!earlier && may_defer && !targets().empty()) {
-    // The follower has no member yet, and better addresses are untried. Tries those first, and marks this
-    // node as untried so that the search can return to it. Two last resorts would never end the round.
-    tried_.erase(std::exchange(present_, std::nullopt)->target);
-  } else if (!earlier || earlier->hello->origin != present_->hello->origin) {
-    timers_.set(Timer::search, now.steady + (is_guest() ? guest_retry : return_retry).most);
-    return std::exchange(contact_, std::nullopt);
+std::optional<Contact> MemberSearch::choose(Now now, Attempt& attempt) {
+  if (is_return(*attempt.hello) && attempt.has_passed != attempt.hello->origin) {
+    attempt.stage = Stage::on_trial;
+    attempt.since = now.steady;
+    timers_.schedule_by(Timer::search, now.steady + attempt.wait);
+    outbox_.send(attempt.link, FollowerCall{.errand = errand::Attach{}});
+    return std::nullopt;
   }
-  hang_up();
-  return std::nullopt;
+  const bool is_present = present_ && present_->hello->origin == attempt.hello->origin;
+  present_ = dials_.take(attempt);
+  if (is_present) {  // A better name leads to the present member, which therefore takes the rank of that name.
+    outbox_.add(Disconnect{present_->link});
+    timers_.now(Timer::search);
+    return std::nullopt;
+  }
+  if (is_guest()) note_unanswered();
+  dials_.abandon();
+  abroad_.reset();
+  resumes_at_ = now.steady + (is_guest() ? guest_retry : return_retry).most;
+  timers_.set(Timer::search, resumes_at_);
+  return present_;
 }
 
 /// The move takes a new link, because the guest must first part from its host to know the floor of its clock.
-void MemberSearch::on_trial(Now now, const FollowerUpdate& first) {
-  const Origin member = contact_->hello->origin;
-  const bool has_passed = fallback_.has_caught_up(now, *contact_->hello, first);
-  if (has_passed && contact_->has_passed == Origin::none) addresses_ = {contact_->address};
-  dial_next(now);
-  if (has_passed && contact_) contact_->has_passed = member;
+void MemberSearch::on_trial(Now now, const Attempt& attempt, const FollowerUpdate& first) {
+  if (fallback_.has_caught_up(now, *attempt.hello, first) && attempt.has_passed == Origin::none) {
+    const Contact again{.target = attempt.target, .is_abroad = attempt.is_abroad, .address = attempt.address};
+    dials_.dial(now, again, attempt.wait).has_passed = attempt.hello->origin;
+  }
+  dials_.hang_up(attempt);
 }
 
-void MemberSearch::fail(Now now, const Words& reason, bool is_refusal) {
-  was_refused_ = is_refusal || (was_refused_ && tried_.size() > 1);
-  std::erase_if(failures_, [&](const auto& each) { return each.first == contact_->target; });
-  if (failures_.size() == named_failures_max) failures_.pop_back();
-  failures_.emplace(is_refusal ? failures_.begin() : failures_.end(), contact_->target, reason);
-  if (!contact_->hello && !contact_->is_abroad) silent_rounds_ = 2;
-  contact_->link == LinkId{} ? hang_up() : dial_next(now);
-}
+// -- Failures ----------------------------------------------------------------------------------------
 
-void MemberSearch::hang_up() {
-  if (contact_ && contact_->link != LinkId{}) outbox_.add(Disconnect{contact_->link});
-  contact_.reset();
+void MemberSearch::fail(LinkId link, const Words& reason, bool is_refusal) {
+  const Attempt& attempt = *dials_.find(link);
+  note_failure(attempt, reason, is_refusal);
+  dials_.hang_up(attempt);
   timers_.now(Timer::search);
 }
 
-void MemberSearch::on_member_lost(const Contact& lost, bool was_attached) {
-  hang_up();
-  present_.reset();
-  if (!was_attached) return;
-  started_at_.reset();
-  tried_ = {lost.target, lost.hello->address};
-  skipped_ = lost.target;
-  rounds_failed_ = 0;
-  fallback_.end_round();
-  failures_ = {{lost.target, Words{"the link was lost"}}};
-  was_refused_ = false;
+void MemberSearch::note_failure(const Attempt& attempt, const Words& reason, bool is_refusal) {
+  failures_.add(attempt.target, reason, is_refusal);
+  if (!attempt.hello && !attempt.is_abroad) failures_.note_silent_home();
 }
 
-Words MemberSearch::describe_failures() const {
-  std::optional<Words> all;
-  for (const auto& [target, reason] : failures_)
-    all = all ? Words{*all, "; ", target, ": ", reason} : Words{target, ": ", reason};
-  return all.value_or(Words{"none has answered yet"});
+Words MemberSearch::no_answer() const {
+  return Words{"no answer in time",
+               has_known_member_ ? Words{} : Words{" (a firewall, or the port for Redis clients?)"}};
+}
+
+/// Called when the round stops waiting for its remaining dials and lookups.
+void MemberSearch::note_unanswered() {
+  for (const Attempt& each : dials_.attempts()) {
+    if (!each.hello) note_failure(each, no_answer(), false);
+  }
+  for (const std::string& name : dials_.unresolved()) {
+    failures_.add(name, Words{"no answer in time from DNS"});
+    failures_.note_silent_home();
+  }
 }
 
 void MemberSearch::add_to(Health& health) const {
-  if (was_refused_) add_problem(health.problems, "refused", describe_failures());
+  if (failures_.has_refusal()) add_problem(health.problems, "refused", failures_.describe());
   add_problem(health.problems, "no_member", "this follower has no member, and caches nothing (",
-              describe_failures(),
+              failures_.describe(),
               "); check that a member of its region runs with serve_followers and the same settings",
               fallback_.is_enabled() ? Words{", or that it can reach its fallback_regions"} : Words{});
 }

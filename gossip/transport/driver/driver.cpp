@@ -295,7 +295,7 @@ bool Driver::is_done(SteadyMs now) {
     listener_.reset();
     standby_.reset();
     beacon_ = {};
-    for (const auto& [link, connection] : connections_) disconnect(link, now + disconnect_max);
+    for (const auto& [link, connection] : connections_) disconnect(*connection, now + disconnect_max);
     close_delivered(now);
   }
   return connections_.empty();

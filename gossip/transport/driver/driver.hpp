@@ -103,14 +103,14 @@ class Driver final : private ConnectionOwner {
   void perform(Dial& dial);
   void perform(Send& send);
   void perform(Resolve& resolve) { resolver_->look_up(steady_now(), std::move(resolve.name)); }
-  void perform(Disconnect& output) { disconnect(output.link, steady_now() + disconnect_max); }
+  void perform(Disconnect& output);
   void perform(Log& log) { log_thread_.post(std::move(log)); }
   void perform(auto& answer) {
     call_and_ignore_exceptions([&] { on_answer_(std::move(answer)); });
   }
   void flush_links();
   void flush_waiting_frames(SteadyMs now);
-  void disconnect(LinkId link, SteadyMs give_up_at);
+  void disconnect(Connection& connection, SteadyMs give_up_at);
   void close_delivered(SteadyMs now);
 
   // TLS handshakes and their log lines, in driver_tls.cpp.

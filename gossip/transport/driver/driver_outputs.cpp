@@ -84,17 +84,22 @@ void Driver::flush_waiting_frames(SteadyMs now) {
   perform_outputs();
 }
 
-void Driver::disconnect(LinkId link, SteadyMs give_up_at) {
-  Connection* connection = find(link);
+void Driver::perform(Disconnect& output) {
+  Connection* connection = find(output.link);
   if (connection == nullptr || connection->is_disconnecting()) return;
   bool is_leaving = false;
   {
     const crdt::Lock lock{engine_mutex_};
     is_leaving = leave_by_.has_value();
   }
-  if (!is_leaving) note_unfinished(*connection, "no handshake in time");
-  connection->disconnect(give_up_at);
-  disconnected_.push_back(link);
+  if (!is_leaving && !output.is_abandoned) note_unfinished(*connection, "no handshake in time");
+  disconnect(*connection, steady_now() + (output.is_abandoned ? Ms::zero() : disconnect_max));
+}
+
+void Driver::disconnect(Connection& connection, SteadyMs give_up_at) {
+  if (connection.is_disconnecting()) return;
+  connection.disconnect(give_up_at);
+  disconnected_.push_back(connection.link());
 }
 
 void Driver::flush_links() {
