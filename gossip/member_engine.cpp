@@ -363,8 +363,8 @@ void MemberEngine::sent(Now now, LinkId link, std::size_t bytes) {
   }
 }
 
-void MemberEngine::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) {
-  leases_.claim(now, hash, id, reports_taken);
+void MemberEngine::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken, LoaderTime load_time) {
+  leases_.claim(now, hash, id, reports_taken, load_time);
   if (leases_.awaits_owner(hash)) fetcher_.ask_ahead(now, hash);
 }
 

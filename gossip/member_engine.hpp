@@ -87,8 +87,10 @@ class MemberEngine final : public Engine, Component {
   }
   /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
   /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`. With
-  /// `reports_taken`, an earlier Claimed output tells if the caller would wait for another node's loader.
-  void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken = false);
+  /// `reports_taken`, an earlier Claimed output tells if the caller would wait for another node's loader. With
+  /// `load_time`, the claim passes a late owner.
+  void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken = false,
+             LoaderTime load_time = std::nullopt);
   /// Ends the claim() call `id`. If it was granted the lease, releases the lease and passes `result` to the
   /// callers that wait for the key. If it has no answer yet, cancels it. Otherwise does nothing.
   /// The caller must offer a loaded value to the store first.

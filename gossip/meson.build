@@ -57,6 +57,7 @@ engine_sources = files(
   'fetch/fetch_server.cpp',
   'fetch/fetcher.cpp',
   'fetch/fetcher_ahead.cpp',
+  'fetch/fetcher_late.cpp',
   'fetch/fetcher_verdict.cpp',
   'fetch/joining_waits.cpp',
   'fetch/key_lister.cpp',

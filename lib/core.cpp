@@ -68,7 +68,9 @@ gossip::FetchRequest Core::fetch_request(const Miss& miss, bool will_load) {
           .load_time = loads.average_time(),
           .kind = gossip::kind_of_key(miss.key),
           .is_look = miss.is_look,
-          .expects_confirmed = !will_load && expects_confirmed(miss)};
+          .expects_confirmed = !will_load && expects_confirmed(miss),
+          .is_precious = store.options().key_rules.is_precious(miss.key),
+          .key = std::string{miss.key.substr(0, role().has_member() ? crdt::limits::key_bytes_max : 0)}};
 }
 
 bool Core::knows_absent(const Miss& miss) {

@@ -86,6 +86,10 @@ inline constexpr Ms long_list_wait{50};  ///< Minimum gap between member lists i
 // Fetches and large values.
 /// Bounds on the wait before a fetch also asks the next peer. The wait is twice the round trip.
 inline constexpr Ms hedge_after_min{10}, hedge_after_max{200};
+/// A neighbour that has sent nothing for this long after a request is late, unless its round trips are long.
+inline constexpr Ms neighbour_late_after{25};
+/// A neighbour must seem late twice, this far apart, because this node may have stalled before the first look.
+inline constexpr Ms second_look{2};
 /// Interval at which a fetch that waits for this node to join looks for its value.
 inline constexpr Ms joining_check{5};
 /// A request for a page of a peer's keys is repeated at this interval, and given up after at least this time.

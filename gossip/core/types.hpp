@@ -112,6 +112,9 @@ struct FetchRequest {
   Ms patience{};         ///< The caller accepts answers for this long, if that exceeds `fetch_timeout`.
   /// True for a plain fetch of a caller with `confirm_writes`. It need not find a write that is on its way.
   bool expects_confirmed = false;
+  /// The key may be one of `session_keys` or `kept_keys`, so a plain read waits for every owner, even a late one.
+  bool is_precious = true;
+  std::string key = {};  ///< Only a follower sets it, so that its member can apply the lists of keys.
 };
 struct FetchEnded {
   crdt::KeyHash hash;
@@ -124,6 +127,8 @@ struct FetchEnded {
   /// True if the miss proves nothing, because a node that could know of a value has not answered.
   bool is_unreachable = false;
   bool is_final = false;  ///< True if even a checked fetch should not ask again.
+  /// With `is_unreachable`: the caller need not wait for that node, which is a late neighbour.
+  bool has_passed_late = false;
 };
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.
 enum class ClaimId : std::uint64_t {};

@@ -175,14 +175,15 @@ void Fetcher::end_exhausted(Now now, crdt::KeyHash hash, Fetching& fetching) {
 // -- Ending ------------------------------------------------------------------------------------------
 
 /// Returns the distance of the nearest peer that may still give the value.
-Ms Fetcher::nearest_source(crdt::KeyHash hash, Fetching& fetching) const {
+Ms Fetcher::nearest_source(crdt::KeyHash hash, Fetching& fetching, LinkId except) const {
   const Link* const transfer = transfers_.source_of(hash);
   Ms nearest = transfer != nullptr ? distance_of(*transfer) : Ms::max();
   for (const Fetching::Attempt& attempt : fetching.attempts) {
-    if (!attempt.answered) nearest = std::min(nearest, attempt.source.distance);
+    if (!attempt.answered && attempt.source.link != except) nearest = std::min(nearest, attempt.source.distance);
   }
   for (const Source& source : std::span{fetching.order}.subspan(fetching.next)) {
-    if (fetching.find(source.link) == nullptr) nearest = std::min(nearest, source.distance);
+    if (fetching.find(source.link) == nullptr && source.link != except)
+      nearest = std::min(nearest, source.distance);
   }
   return nearest;
 }
@@ -190,7 +191,7 @@ Ms Fetcher::nearest_source(crdt::KeyHash hash, Fetching& fetching) const {
 /// Stops the wait of each caller and peer for whom all remaining sources are too distant.
 void Fetcher::release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching) {
   const Ms nearest = nearest_source(hash, fetching);
-  if (nearest == within_region) return;
+  if (nearest == within_region) return release_from_late(now, hash, fetching);
   std::erase_if(fetching.waiters, [&](const Waiter& waiter) {
     if (waiter.radius < nearest) release(now, waiter, false, &fetching);
     return waiter.radius < nearest;
@@ -292,7 +293,8 @@ void Fetcher::release(Now now, const Waiter& waiter, bool found, Fetching* fetch
                    .found = found,
                    .record = std::move(record),
                    .is_unavailable = is_unavailable,
-                   .is_unreachable = is_open});
+                   .is_unreachable = is_open,
+ .has_passed_late = is_open && fetching != nullptr && passes_late_neighbour(now, waiter, *fetching)});
 }
 
 void Fetcher::output(const FetchRequest& request, FetchEnded ended) {
@@ -320,6 +322,7 @@ void Fetcher::on_tick(Now now) {
       request_next(now, hash, fetching);
     } else {
       timers_.schedule_by(Timer::fetches, fetching.hedge_at);
+      release_from_late(now, hash, fetching);
     }
   }
   sources_.send_requests(now);

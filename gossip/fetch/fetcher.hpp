@@ -15,6 +15,7 @@
 
 #include "gossip/cluster/cluster_state.hpp"
 #include "gossip/fetch/joining_waits.hpp"
+#include "gossip/fetch/lateness.hpp"
 #include "gossip/fetch/leases.hpp"
 #include "gossip/fetch/probes.hpp"
 #include "gossip/fetch/sources.hpp"
@@ -160,8 +161,12 @@ class Fetcher : Component {
   [[nodiscard]] bool is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching);
   void request_next(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end_exhausted(Now now, crdt::KeyHash hash, Fetching& fetching);
-  [[nodiscard]] Ms nearest_source(crdt::KeyHash hash, Fetching& fetching) const;
+  [[nodiscard]] Ms nearest_source(crdt::KeyHash hash, Fetching& fetching, LinkId except = {}) const;
   void release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching);
+  [[nodiscard]] Link* sole_silent_neighbour(crdt::KeyHash hash, Fetching& fetching) const;
+  [[nodiscard]] SteadyMs passes_at(Now now, const Waiter& waiter, const Fetching& fetching, Link& silent) const;
+  [[nodiscard]] bool passes_late_neighbour(Now now, const Waiter& waiter, Fetching& fetching) const;
+  void release_from_late(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end(Now now, crdt::KeyHash hash, bool found);
   [[nodiscard]] Whereabouts locate(Now now, const Waiter& waiter, Fetching* fetching);
   void release_overdue(Now now, crdt::KeyHash hash, Fetching& fetching);

@@ -28,7 +28,7 @@ class Leases : Component {
          Sender& sender)
       : Component{context}, replica_{replica}, cluster_{cluster}, transfers_{transfers}, sender_{sender} {}
 
-  void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken);
+  void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken, LoaderTime load_time);
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Tells `owner` that this node's lease has ended, after a full send window had delayed that message.
   void send_deferred_end(Now now, crdt::KeyHash hash, Link& owner);
@@ -85,6 +85,8 @@ class Leases : Component {
     crdt::Version refused;       // The last version that was offered and could not be stored here.
     bool was_forwarded = false;  // True if `owner` only relayed `refused`, so it may offer it again.
     SteadyMs timeout_at{};       // When the next owner is tried, unless `owner` answers first.
+    LoaderTime load_time;        // Until a loader has been timed, a late owner is awaited until `timeout_at`.
+    SteadyMs look_at{};          // When to check whether the owner that has not answered is late.
     ClaimId holder{};            // The claim that runs the loader while this node holds the lease.
     std::uint64_t lease = 0;     // The number that `owner` gave the lease; 0 if another owner granted it.
     SteadyMs lease_until{};
@@ -119,6 +121,7 @@ class Leases : Component {
   };
 
   void request_lease(Now now, crdt::KeyHash hash, Claiming& claim);
+  [[nodiscard]] bool passes_late_owner(Now now, Claiming& claim, Link* owner);
   [[nodiscard]] Claim make_request(Now now, crdt::KeyHash hash, const Claiming& claim);
   void answer_waiters(Claiming& claim, Ticket up_to, Claimed answer);
   void report_taken(crdt::KeyHash hash, Claiming& claim);

@@ -1,6 +1,7 @@
 // gossip/fetch/leases_claimed.cpp – requests the value or the lease from a key's owner before a load.
 #include <utility>
 
+#include "gossip/fetch/lateness.hpp"
 #include "gossip/fetch/leases.hpp"
 
 namespace geolru::gossip {
@@ -16,7 +17,7 @@ Claimed answer_by_result(crdt::KeyHash hash, const LoadResult& result) {
 
 }  // namespace
 
-void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) {
+void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken, LoaderTime load_time) {
   const auto it = claiming_.find(hash);
   const bool is_first = it == claiming_.end();
   const bool shares = (cluster_.ownership.has_ranking() || options_.serves_followers) &&
@@ -33,6 +34,7 @@ void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) 
     return outbox_.add(Claimed{.hash = hash, .answer = Claimed::Answer::alone, .id = id});
 
   Claiming& claim = claiming_[hash];
+  claim.load_time = load_time;
   try {
     claim.waiters.push_back({id, ++last_ticket_, now.steady + options_.load_wait, reports_taken});
     if (claim.has_lease()) return report_taken(hash, claim);
@@ -67,6 +69,7 @@ void Leases::request_lease(Now now, crdt::KeyHash hash, Claiming& claim) {
     if (who != this_node && (link == nullptr || link->window.unsent() >= limits::link_window_bytes ||
                              link->activity.is_unresponsive(now.steady, options_.fetch_timeout)))
       continue;
+    if (passes_late_owner(now, claim, link)) continue;
     Claim request = make_request(now, hash, claim);
     if (std::exchange(claim.owner, who) != who) {
       request.is_held = claim.is_held;
@@ -85,6 +88,16 @@ void Leases::request_lease(Now now, crdt::KeyHash hash, Claiming& claim) {
     return outbox_.send(*link, request);
   }
   answer_and_prune(claim, every_ticket, {.hash = hash, .answer = Claimed::Answer::alone});
+}
+
+/// Returns true if the claim should go to the next owner. Otherwise sets `look_at`. A claim that awaits a running
+/// load stays, because the next owner would grant a second one.
+bool Leases::passes_late_owner(Now now, Claiming& claim, Link* owner) {
+  const bool may_pass = owner != nullptr && claim.load_time && !claim.is_held;
+  claim.look_at = may_pass ? late_at(now, *owner, claim.load_time) : SteadyMs::max();
+  if (now.steady < claim.look_at) return false;
+  ++stats_.late_neighbours_passed;
+  return true;
 }
 
 /// Returns a request that names the newest version known here, so that the owner offers only a better one.
@@ -280,7 +293,8 @@ void Leases::send_end(Now now, crdt::KeyHash hash, Link& owner, std::uint64_t le
 }
 
 SteadyMs Leases::Claiming::due() const {
-  const SteadyMs own = phase == Phase::holding ? lease_until : timeout_at;
+  SteadyMs own = phase == Phase::holding ? lease_until : timeout_at;
+  if (phase == Phase::requesting) own = std::min(own, look_at);
   return waiters.empty() ? own : std::min(own, waiters.front().deadline);
 }
 
@@ -310,7 +324,9 @@ void Leases::on_claim_due(Now now, crdt::KeyHash hash) {
   if (claim.has_lease() ? now.steady >= claim.lease_until : claim.waiters.empty())
     return end_lease(now, hash, claim, {});
   if (claim.phase == Claiming::Phase::grantor_lost) return report_to_next_owner(now, hash, claim);
-  if (now.steady < claim.due()) return timers_.schedule_by(Timer::claims, claim.due());
+  const bool passes = claim.phase == Claiming::Phase::requesting && now.steady >= claim.look_at &&
+                      passes_late_owner(now, claim, links_.find(claim.owner));
+  if (!passes && now.steady < claim.due()) return timers_.schedule_by(Timer::claims, claim.due());
   ++claim.next;
   request_lease(now, hash, claim);
 }

@@ -19,6 +19,7 @@ class LinkActivity {
   void on_bytes(SteadyMs now) {
     heard_at_ = now;
     value_requested_at_.reset();
+    seemed_late_at_.reset();
   }
   void on_frame(SteadyMs now, std::size_t bytes) {
     on_bytes(now);
@@ -40,6 +41,12 @@ class LinkActivity {
   [[nodiscard]] bool is_unresponsive(SteadyMs now, Ms timeout) const {
     return value_requested_at_ && now - *value_requested_at_ >= timeout;
   }
+  /// Returns the earliest time at which the peer will have been unresponsive for `patience` at two looks.
+  [[nodiscard]] SteadyMs look_for_answer(SteadyMs now, Ms patience) {
+    if (!is_unresponsive(now, patience)) return value_requested_at_.value_or(now) + patience;
+    seemed_late_at_ = seemed_late_at_.value_or(now);
+    return *seemed_late_at_ + timing::second_look;
+  }
   /// Returns true if the peer has both taken a chunk and been heard after `time`.
   [[nodiscard]] bool has_copied_since(SteadyMs time) const { return std::min(copied_at_, heard_at_) > time; }
   [[nodiscard]] bool is_serving_chunks(SteadyMs now) const { return now < serves_chunks_until_; }
@@ -57,6 +64,7 @@ class LinkActivity {
   SteadyMs heard_at_, framed_at_, taken_at_;
   SteadyMs needed_at_{}, serves_chunks_until_{}, copied_at_ = SteadyMs::min();
   std::optional<SteadyMs> value_requested_at_;  // Time of the first request since the peer's last bytes.
+  std::optional<SteadyMs> seemed_late_at_;      // The first look since then that found the peer late.
   std::uint64_t bytes_in_ = 0, bytes_out_ = 0;
 };
 

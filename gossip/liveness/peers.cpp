@@ -34,15 +34,21 @@ bool Peers::misses_neighbour(Now now) const {
   });
 }
 
+bool Peers::has_lost_neighbour(Now now) const {
+  return std::ranges::any_of(running_members(), [&](const Member* member) {
+    return member->region == options_.region && !is_heard(now, links_.with(member->origin));
+  });
+}
+
 bool Peers::may_owners_be_silent(Now now) const {
   const auto is_silent = [&](const auto& row) { return row.second->is_near() && !is_heard(now, row.second); };
   const auto silent = std::ranges::count_if(links_.established(), is_silent);
   return options_.copies != 0 && std::cmp_greater_equal(silent, options_.copies);
 }
 
-bool Peers::are_neighbours_in_step(Now now) const {
+bool Peers::are_neighbours_in_step(Now now, Origin excused) const {
   return std::ranges::none_of(running_members(), [&](const Member* member) {
-    if (member->region != options_.region) return false;
+    if (member->region != options_.region || member->origin == excused) return false;
     const Link* const link = links_.with(member->origin);
     return link == nullptr || link->streams.in() != Link::In::live ||
            Silence{now, watermarks_, member->origin}.misses_heartbeat(timing::near_heartbeat_idle);

@@ -50,10 +50,12 @@ class Peers : Component {
   [[nodiscard]] bool lacks_link(const Member& member) const;
   /// Returns true if a neighbour that listens is not heard directly, but is not yet unreachable either.
   [[nodiscard]] bool misses_neighbour(Now now) const;
+  /// Returns true if a neighbour that has neither left nor been replaced is not heard directly.
+  [[nodiscard]] bool has_lost_neighbour(Now now) const;
   /// Returns true if so many linked neighbours are silent that they may have been all the owners of a key.
   [[nodiscard]] bool may_owners_be_silent(Now now) const;
-  /// Returns true if every neighbour streams to this node without delay.
-  [[nodiscard]] bool are_neighbours_in_step(Now now) const;
+  /// Returns true if every neighbour streams to this node without delay, except perhaps `excused`.
+  [[nodiscard]] bool are_neighbours_in_step(Now now, Origin excused = Origin::none) const;
 
   /// The next input of the engine invalidates these pointers.
   using Members = std::vector<const Member*>;

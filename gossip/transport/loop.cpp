@@ -61,8 +61,8 @@ std::size_t Loop::fetch(std::span<const FetchRequest> requests) {
   return state_->driver ? state_->driver->fetch(requests) : 0;
 }
 
-void Loop::claim(crdt::KeyHash hash, ClaimId id) {
-  const auto call = [&](Engine& engine, Now now) { as_member(engine).claim(now, hash, id, true); };
+void Loop::claim(crdt::KeyHash hash, ClaimId id, LoaderTime load_time) {
+  const auto call = [&](Engine& engine, Now now) { as_member(engine).claim(now, hash, id, true, load_time); };
   with_engine(std::cref(call));
 }
 

@@ -60,7 +60,7 @@ void MemberLoad::claim_lease() {
   is_lease_taken_ = false;
   const auto id = core_.next_id<gossip::ClaimId>();
   claim_wait_.emplace(loads_.claims_, id, waker_);
-  engine_.claim(core_.store.hash(miss_.key), id);
+  engine_.claim(core_.store.hash(miss_.key), id, loads_.average_time());
   claim_ = id;
 }
 

@@ -135,9 +135,9 @@ std::size_t Process::fetch(std::span<const gossip::FetchRequest> requests) {
   return requests.size();
 }
 
-void Process::claim(KeyHash hash, gossip::ClaimId id) {
+void Process::claim(KeyHash hash, gossip::ClaimId id, gossip::LoaderTime load_time) {
   for (Watcher* watcher : world_.watchers_of(node_)) watcher->claims(node_, hash, id);
-  as_member(engine()).claim(now(), hash, id, true);
+  as_member(engine()).claim(now(), hash, id, true, load_time);
 }
 
 void Process::end_claim(KeyHash hash, gossip::ClaimId id, const gossip::LoadResult& result) noexcept {

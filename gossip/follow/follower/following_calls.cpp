@@ -39,6 +39,7 @@ void Following::fetch(Now now, const FetchRequest& request) {
   call(
       now,
       {.id = CallId{static_cast<std::uint64_t>(request.id) | fetch_bit},
+       .operation = {.key = request.key},
        .terms = {.timeout = request.patience, .reach = request.reach, .confirms = request.expects_confirmed}},
       errand::Read{request.is_look, request.kind, request.purpose, request.load_time}, request.hash);
 }

@@ -67,7 +67,8 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
   }
 }
 
-/// Counts a follower's call in this node's usage. Reads and erases name their keys only by hashes.
+/// Counts a follower's call in this node's usage. Erases, and reads before protocol 12, name their keys only by
+/// hashes.
 void Serving::sample(Now now, const FollowerCall& call) {
   using crdt::CallSamples;
   CallSamples& samples = store_.samples();
@@ -201,6 +202,8 @@ void Serving::read(Now now, const Follower& follower, const FollowerCall& call, 
                           (!errand.is_look && fetcher_.locate(now, call.hash) == Whereabouts::unreachable));
   const bool is_patient = !errand.is_look && follower.version >= protocol_version_of_patient_reads;
   const bool waits = may_fetch && !(errand.is_look && fetcher_.locate(now, call.hash) == Whereabouts::absent);
+  const crdt::KeyRules& rules = store_.options().key_rules;
+  const std::string_view key = call.operation.key;
   const FetchRequest request{.hash = call.hash,
                              .id = FetchId{number},
                              .reach = call.terms.reach,
@@ -209,7 +212,8 @@ void Serving::read(Now now, const Follower& follower, const FollowerCall& call, 
                              .kind = errand.kind,
                              .is_look = errand.is_look,
                              .patience = is_patient ? call.terms.timeout : Ms::zero(),
-                             .expects_confirmed = call.terms.confirms};
+                             .expects_confirmed = call.terms.confirms,
+                             .is_precious = key.empty() ? !rules.items().empty() : rules.is_precious(key)};
   if (!waits) answer_with_value(now, number);
   if (may_fetch) fetcher_.fetch(now, {&request, 1});
 }
