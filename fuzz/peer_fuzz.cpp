@@ -55,6 +55,7 @@ class Siege {
       hello.lifetime = Ms{number()};
       hello.origins_hash = number();
       hello.follows = is_follower_ = hello.origin == follower_origin;
+      hello.is_second = is_follower_ && hello.origins_hash % 4 == 3;
       wires_.say(*liar_, hello);
       if (is_follower_) wires_.say(*liar_, FollowerCall{.errand = errand::Attach{}});
     }
@@ -323,7 +324,7 @@ class Siege {
   Message follower_message() {
     const std::uint8_t choice = input_.next();
     if (choice >= 210) return repetition();
-    if (choice % 15 == 14) return FollowerUpdate{.now = hlc(), .watermarks = stamps(), .epoch = number()};
+    if (choice % 16 == 15) return FollowerUpdate{.now = hlc(), .watermarks = stamps(), .epoch = number()};
     const DecideRequest request = std::get<DecideRequest>(Message{decide_request()});
     const CallTerms terms{.timeout = Ms{number()}, .is_alone = input_.flag(), .confirms = request.confirms};
     const crdt::KeyHash hash = input_.flag() ? victim_.store->hash(request.operation.key) : wanted().hash;
@@ -333,7 +334,7 @@ class Siege {
     const Wait wait{
         {hlc(), origin()}, static_cast<Wait::Goal>(input_.next() % 3), {number() & 1, number() & 1}};
     using enum errand::Load::Mode;
-    const std::array<Errand, 14> errands{
+    const std::array<Errand, 15> errands{
         errand::Decide{},
         errand::Set{},
         errand::Erase{{hash}},
@@ -347,8 +348,9 @@ class Siege {
         errand::Attach{},
         errand::Noticed{small},
         errand::Hits{{hash}},
-        errand::Leave{}};
-    return FollowerCall{request.id, request.operation, terms, errands.at(choice % 15), hlc(), hash};
+        errand::Leave{},
+ errand::Probe{}};
+    return FollowerCall{request.id, request.operation, terms, errands.at(choice % 16), hlc(), hash};
   }
 
   void check_bounds() {

@@ -1,4 +1,4 @@
-// gossip/follower_engine.hpp – the engine of a follower, which has one link, to the member that serves it.
+// gossip/follower_engine.hpp – the engine of a follower, which links to the member that serves it.
 // Not thread-safe.
 #pragma once
 
@@ -42,7 +42,8 @@ class FollowerEngine final : public Engine, Component {
   void wake(Now now) override { following_.wake(now); }
   SteadyMs deadline() const override {
     if (gone()) return SteadyMs::max();
-    return std::min({timers_.due(Timer::search), timers_.due(Timer::following), outbox_.log_due()});
+    return std::min({timers_.due(Timer::search), timers_.due(Timer::following), timers_.due(Timer::probe),
+ timers_.due(Timer::second_link), outbox_.log_due()});
   }
 
   void fetch(Now now, std::span<const FetchRequest> requests) override {
@@ -91,6 +92,8 @@ class FollowerEngine final : public Engine, Component {
   void delegate(Now now, const CallRequest& request, const Errand& errand) {
     following_.call(now, request, errand);
   }
+  /// Returns the link to a second member, or zero.
+  [[nodiscard]] LinkId second_link() const { return following_.second_link(); }
 
  private:
   Following following_;

@@ -72,6 +72,8 @@ class MemberEngine final : public Engine, Component {
 
   /// Reports whether the process is short of file descriptors. While it is, no new follower is admitted.
   void lacks_descriptors(bool lacks) { followers_.set_lacks_descriptors(lacks); }
+  /// Called while the process has no descriptors to spare for the second links of followers.
+  void shed_second_links(Now now) { followers_.shed_second_links(now); }
   /// Registers an inbound connection and returns its id. At the connection limit, disconnects it at once. If
   /// too many handshakes are pending, closes the oldest one from the host with the most pending handshakes.
   [[nodiscard]] LinkId accepted(Now now, const Address& remote) { return sessions_.on_accepted(now, remote); }

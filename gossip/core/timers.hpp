@@ -32,6 +32,8 @@ enum class Timer : std::uint8_t {
   grants,        ///< On a member: times out followers' loads, and their waits for another caller's load.
   search,        ///< On a follower: tries the next address in the search for a member.
   following,     ///< On a follower: checks whether a call has timed out or the member has gone silent.
+  probe,         ///< On a follower: probes a member that has not answered, or finds it late.
+  second_link,   ///< On a follower: opens the link to a second member, or checks that it is alive.
   fetches,
   claims,
   leases,

@@ -49,6 +49,8 @@ inline constexpr std::size_t opened_bytes_max = read_buffer_bytes + 2 * record_b
 
 /// How long the listener pauses when accept() keeps failing, for example for lack of descriptors.
 inline constexpr Ms accept_pause{100};
+/// Interval at which a member checks that it has descriptors to spare for the second links of followers.
+inline constexpr Ms descriptor_check{100};
 /// Delay before TLS or secret files that failed to load are read again although they have not changed.
 inline constexpr Ms reread_pause{60'000};
 /// How long a connection that is being closed may take to deliver its remaining output.

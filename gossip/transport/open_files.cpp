@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <system_error>
 #include <vector>
@@ -30,6 +31,15 @@ constexpr std::size_t files_max = 1 << 20;
 constinit crdt::Mutex mutex;
 constinit std::bitset<files_max> noted GUARDED_BY(mutex);
 constinit std::size_t noted_end GUARDED_BY(mutex) = 0;  // One past the highest descriptor ever recorded.
+
+/// The kernel gives a new descriptor the lowest free number, so one duplicate shows that all lower ones are taken.
+std::optional<rlim_t> lowest_free(int any) {
+  const OpenFiles::Change change;
+  const int lowest = ::fcntl(any, F_DUPFD_CLOEXEC, 0);
+  if (lowest < 0) return std::nullopt;
+  ::close(lowest);
+  return static_cast<rlim_t>(lowest);
+}
 
 }  // namespace
 
@@ -81,15 +91,16 @@ void OpenFiles::require_free(std::size_t count) {
                           "geolru: a cache with peers cannot open its file descriptors; raise `ulimit -n`"};
 }
 
-/// The kernel gives a new descriptor the lowest free number, so one duplicate shows that all lower ones are taken.
 std::size_t OpenFiles::free_at_most(int any) {
   constexpr rlim_t limit_min = 512;
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < limit_min) return SIZE_MAX;
-  const Change change;
-  const int lowest = ::fcntl(any, F_DUPFD_CLOEXEC, 0);
-  if (lowest >= 0) ::close(lowest);
-  return lowest < 0 ? 0 : limit.rlim_cur - static_cast<rlim_t>(lowest);
+  return limit.rlim_cur - lowest_free(any).value_or(limit.rlim_cur);
+}
+
+bool OpenFiles::has_spare(int any) {
+  rlimit limit{};
+  return ::getrlimit(RLIMIT_NOFILE, &limit) != 0 || lowest_free(any).value_or(limit.rlim_cur) < limit.rlim_cur / 2;
 }
 
 /// Avoids std::filesystem, whose directory iterator terminates the process if an allocation fails.

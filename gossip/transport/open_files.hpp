@@ -37,6 +37,9 @@ class OpenFiles {
   /// open descriptor. A limit of under 512 leaves no room for reserves, and counts as no limit.
   [[nodiscard]] static std::size_t free_at_most(int any);
 
+  /// Returns true if the lower half of the numbers that the process may use has a free one. `any` must be open.
+  [[nodiscard]] static bool has_spare(int any);
+
   /// Calls `visit(descriptor)` for each io_uring instance of the process. Throws only if `visit` does.
   static void for_each_io_uring(const std::function<void(int)>& visit);
 };

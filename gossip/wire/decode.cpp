@@ -84,6 +84,7 @@ Hello decode_one(schema::Hello::Reader from) {
   to.zone = name(from.getZone());
   to.other_max_ttl = Ms{from.getOtherMaxTtlMs()};
   to.key_rules = from.getKeyRules();
+  to.is_second = from.getIsSecond();
   return to;
 }
 

@@ -204,6 +204,7 @@ Frame encode_one(const Hello& hello) {
     to.setServes(hello.serves);
     to.setOtherMaxTtlMs(to_u32(hello.other_max_ttl));
     to.setKeyRules(hello.key_rules);
+    to.setIsSecond(hello.is_second);
     if (!hello.zone.empty()) to.setZone(text(hello.zone));
   });
 }

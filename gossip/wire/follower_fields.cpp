@@ -43,7 +43,8 @@ enum class Kind : std::uint8_t {
   attach,
   noticed,
   hits,
-  leave
+  leave,
+  probe
 };
 
 std::span<const crdt::KeyHash> hashes_of(const FollowerCall& call) {
@@ -62,6 +63,7 @@ struct ErrandFields {
   Kind operator()(const errand::Attach&) { return Kind::attach; }
   Kind operator()(const errand::Hits&) { return Kind::hits; }
   Kind operator()(const errand::Leave&) { return Kind::leave; }
+  Kind operator()(const errand::Probe&) { return Kind::probe; }
   Kind operator()(const errand::Read& read) {
     to.setNumber(static_cast<std::uint64_t>(read.kind));
     to.setDetail(static_cast<std::uint8_t>(read.purpose));
@@ -96,7 +98,7 @@ struct ErrandFields {
 
 Errand read_errand(schema::FollowerCall::Reader from, std::vector<crdt::KeyHash> hashes, Ms timeout) {
   using Mode = errand::Load::Mode;
-  const Kind kind = enumerator_up_to(Kind::leave, from.getKind());
+  const Kind kind = enumerator_up_to(Kind::probe, from.getKind());
   const LoaderTime load_time = from.getLoadTimeUs() >= 0 ? LoaderTime{from.getLoadTimeUs()} : std::nullopt;
   decoding::require(!hashes.empty() || (kind != Kind::erase && kind != Kind::look && kind != Kind::fetch),
                     "a wrong number of keys");
@@ -122,7 +124,8 @@ Errand read_errand(schema::FollowerCall::Reader from, std::vector<crdt::KeyHash>
   if (kind == Kind::attach) return errand::Attach{};
   if (kind == Kind::noticed) return errand::Noticed{from.getNumber()};
   if (kind == Kind::hits) return errand::Hits{std::move(hashes)};
-  return errand::Leave{};
+  if (kind == Kind::leave) return errand::Leave{};
+  return errand::Probe{};
 }
 
 }  // namespace
@@ -139,6 +142,7 @@ void fill_fields(const FollowerCall& from, schema::FollowerCall::Builder to) {
   const std::span<const crdt::KeyHash> keys = hashes_of(from);
   auto hashes = to.initHashes(static_cast<unsigned>(keys.size()));
   for (unsigned i = 0; i < hashes.size(); ++i) hashes.set(i, static_cast<std::uint64_t>(keys[i]));
+  to.setWriter(static_cast<std::uint64_t>(from.late_member));
   to.setKind(static_cast<std::uint8_t>(std::visit(ErrandFields{to}, from.errand)));
   to.setReach(static_cast<std::uint8_t>(from.terms.reach));
   to.setAloneIfUnreachable(from.terms.alone_if_unreachable);
@@ -164,6 +168,7 @@ FollowerCall read_fields(schema::FollowerCall::Reader from, const DecodeRules& r
   std::vector<crdt::KeyHash> hashes = decoding::key_hashes(from.getHashes(), "a wrong number of keys");
   if (!hashes.empty()) to.hash = hashes.front();
   to.errand = read_errand(from, std::move(hashes), terms.timeout);
+  if (!is<Wait>(to.errand)) to.late_member = Origin{from.getWriter()};
   return to;
 }
 

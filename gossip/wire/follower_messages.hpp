@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "crdt/stamps.hpp"
+#include "crdt/tag.hpp"
 #include "gossip/wire/decide_messages.hpp"
 #include "gossip/wire/load_result.hpp"
 
@@ -46,7 +47,7 @@ struct Loaded {
   std::optional<crdt::WallMs> source = std::nullopt;  ///< The loader's source had every commit up to here.
   bool is_reported = false;  ///< `source` is a loader's `as_of`, and not derived from `source_lag`.
 };
-// The member does not answer the remaining errands.
+// The member does not answer the next four errands.
 struct Attach {};  ///< The follower asks to be served.
 /// The follower has applied all invalidations up to a FollowerUpdate::epoch. Also serves as its heartbeat.
 struct Noticed {
@@ -56,11 +57,12 @@ struct Hits {
   std::vector<crdt::KeyHash> hashes;  ///< The keys that callers have read from the follower's memory.
 };
 struct Leave {};  ///< The follower is detaching, and asks the member for a goodbye.
+struct Probe {};  ///< Since protocol 12. The member answers at once, which shows that it runs.
 }  // namespace errand
 
 using Errand =
     std::variant<errand::Decide, errand::Set, errand::Erase, errand::Read, errand::Load, errand::Loaded, Wait,
-                 errand::Attach, errand::Noticed, errand::Hits, errand::Leave>;
+                 errand::Attach, errand::Noticed, errand::Hits, errand::Leave, errand::Probe>;
 
 template <typename... Kinds>
 [[nodiscard]] bool is(const Errand& errand) {
@@ -68,6 +70,11 @@ template <typename... Kinds>
 }
 [[nodiscard]] inline bool may_write(const Errand& errand) {
   return is<errand::Decide, errand::Set, errand::Erase>(errand);
+}
+
+/// Returns true if the hash of an erase or a notice stands for a tag or for all keys.
+[[nodiscard]] inline bool is_group(crdt::KeyHash hash) {
+  return hash == crdt::clear_hash || crdt::is_tag_hash(hash);
 }
 
 struct FollowerCall {
@@ -80,6 +87,7 @@ struct FollowerCall {
   /// after the member's clock has passed this time.
   crdt::Hlc time = {};
   crdt::KeyHash hash{};  ///< The key of a Read. Decide and Set have it too, or else zero.
+  crdt::Origin late_member = crdt::Origin::none;  ///< On a second link: the follower's first member.
 };
 
 /// A member's message to a follower. It may carry invalidations (`notices`), the answer to one call, or both.
@@ -102,6 +110,8 @@ struct FollowerUpdate {
   bool wants_reads = false;
 
   CallId id{};  ///< The call that the remaining fields answer, or zero if the update has no answer.
+  /// On a second link, `unreachable` says that only the first member should answer. A plain read is `declined` if
+  /// all neighbours but a late one have denied the value.
   Outcome outcome = Outcome::kept;
   bool is_confirming = false;  ///< A second answer follows once the region has applied the write.
   bool was_alone = false;

@@ -1,4 +1,4 @@
-# gossip/wire/message.capnp – the wire format of geolru, protocol version 11.
+# gossip/wire/message.capnp – the wire format of geolru, protocol version 12.
 # The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
 # unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
 # Since protocol 7, Records and Fetched may be packed too. Their `bytes` are then omitted from the message, and
@@ -72,6 +72,7 @@ struct Hello {
   zone @20 :Text;       # Since protocol 9. Empty if the sender has none.
   otherMaxTtlMs @21 :UInt32;  # Since protocol 9. Another maxTtlMs that the sender links with, or 0.
   keyRules @22 :UInt64;  # Since protocol 9. A hash of the sender's lists of keys, or 0.
+  isSecond @23 :Bool;   # Since protocol 12. With `follows`: this is the sender's second link.
 }
 
 struct Goodbye {
@@ -525,7 +526,7 @@ struct FollowerCall {
   regions @15 :UInt16;
   neighbours @16 :UInt16;
   awaited @17 :UInt64;
-  writer @18 :UInt64;
+  writer @18 :UInt64;          # The origin of an awaited write, or else the late member.
   isSourceReported @19 :Bool;
 }
 

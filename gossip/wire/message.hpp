@@ -35,7 +35,7 @@ using ResumeToken = std::vector<std::byte>;
 
 /// The newest and the oldest protocol version that this node speaks. Any change that an old node could
 /// misread needs a new version.
-inline constexpr std::uint32_t protocol_version = 11;
+inline constexpr std::uint32_t protocol_version = 12;
 inline constexpr std::uint32_t protocol_version_lowest = 5;
 /// The first protocol version in which lease messages (Claim) have sequence numbers and loader results.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
@@ -89,6 +89,8 @@ inline constexpr std::uint32_t protocol_version_of_short_answers = 10;
 inline constexpr std::uint32_t protocol_version_of_flushes = 11;
 /// From this version on, a repeated set may be followed by its unanswered call.
 inline constexpr std::uint32_t protocol_version_of_repeated_calls = 11;
+/// The first protocol version with Hello::is_second and errand::Probe.
+inline constexpr std::uint32_t protocol_version_of_second_links = 12;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -120,6 +122,7 @@ struct Hello {
   std::string zone = {};  ///< Empty if the sender has none.
   Ms other_max_ttl{};
   std::uint64_t key_rules = 0;  ///< See crdt::KeyRules::fingerprint().
+  bool is_second = false;  ///< With `follows`: the sender has another member, and only hedges its calls here.
 
   [[nodiscard]] crdt::MaxTtls max_ttls() const { return {max_ttl, other_max_ttl}; }
 };

@@ -131,6 +131,8 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
     {"scans_unanswered", "Times that a scan of the cluster skipped a member that did not answer."},
     {"follower_writes_lost", "Writes that a follower dropped because its retry queue was full."},
     {"late_neighbours_passed", "Times that a miss or a load stopped waiting for a late member of the region."},
+    {"hedges", "Reads and loads that a follower also sent to a second member, because its own was late."},
+    {"hedges_won", "Hedged reads and loads that the second member answered first."},
     {"tls_handshakes", "Peers that were authenticated."},
     {"tls_wrong_secret", "Peers refused because they had the wrong secret or cluster name."},
     {"tls_wrong_certificate", "Peers refused because their certificate was missing or not accepted."},

@@ -273,6 +273,8 @@ class World : private Hosts {
     const std::string_view host = up(follower) ? status(follower).host_region : std::string_view{};
     return !host.empty() && host != spec(member).region;
   }
+  /// During Watcher::delivering(): returns true if a follower gets the message on its second link.
+  [[nodiscard]] bool is_on_second_link() const { return is_on_second_link_; }
   /// Returns the running member that writes under this origin.
   [[nodiscard]] std::optional<NodeId> member_of(Origin origin);
   /// Returns the highest GC horizon of any running member.
@@ -361,6 +363,7 @@ class World : private Hosts {
   std::uint64_t last_load_ = 0;
   std::uint64_t last_process_ = 0;
   unsigned records_lost_ = 0;  // per mille
+  bool is_on_second_link_ = false;
   gossip::EngineStats retired_;
   StoreCounters retired_stores_;
   Counters retired_loads_;

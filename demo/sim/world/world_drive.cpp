@@ -3,6 +3,7 @@
 
 #include "demo/sim/world/messages.hpp"
 #include "demo/sim/world/world.hpp"
+#include "gossip/follower_engine.hpp"
 #include "gossip/member_engine.hpp"
 
 namespace geolru::sim {
@@ -54,6 +55,7 @@ void World::heard(NodeId id, LinkId link) {
     for (Watcher* w : watchers_of(id, *from)) w->heard(id, *from);
   }
   nodes_[id]->engine->heard(now_at(id), link);
+  if (follows(id) && nodes_[id]->engine->has_output()) drain(id);
 }
 
 void World::receive(NodeId id, NodeId from, LinkId link, const Frame& sent_frame) {
@@ -67,6 +69,7 @@ void World::receive(NodeId id, NodeId from, LinkId link, const Frame& sent_frame
   const auto* received = decoded ? std::get_if<gossip::Received>(&*decoded) : nullptr;
   const bool has_records = received && std::holds_alternative<gossip::ReceivedRecords>(*received);
   if (records_lost_ != 0 && has_records && random_.chance(records_lost_)) return;
+  is_on_second_link_ = follows(id) && as_follower(*node.engine).second_link() == link;
   for (Watcher* w : watchers_of(id, from)) w->delivering(id, from, received, frame);
   node.engine->receive(now_at(id), link, payload);
   drain(id);

@@ -21,7 +21,8 @@ void FollowerCopies::review_lost_host(Now now) {
   if (!Silence{lost_->lost_at - lost_->copied_until}.is_quiet()) lost_.reset();
 }
 
-void FollowerCopies::on_attached(Now now, const FollowerUpdate& first) {
+void FollowerCopies::on_attached(Now now, Origin member, const FollowerUpdate& first) {
+  member_ = member;
   offset_.reset();
   cluster_.watermarks = Watermarks{};
   // `floor_` can exceed the new member's time only if an earlier member's clock was far ahead. The stamps
@@ -68,7 +69,8 @@ void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optio
   review_lost_host(now);
   const WallMs horizon = now.wall - store_.options().retention();
   cluster_.watermarks.forget_before(horizon);
-  std::erase_if(seen_, [&](const auto& row) { return row.second.ms() < horizon; });
+  for (Stamps* const stamps : {&seen_, &applied_})
+    std::erase_if(*stamps, [&](const auto& row) { return row.second.ms() < horizon; });
   std::erase_if(lacked_, [&](const auto& row) {
     return row.second.ms() < horizon || row.second <= cluster_.watermarks.of(row.first);
   });
@@ -127,9 +129,44 @@ bool FollowerCopies::take(Now now, const FollowerUpdate& answer) {
       (is_superseded || meta.as_of <= unsafe() ||
        !store_.serves({meta, crdt::copy_entry(record)}, member_time(now))))
     return false;
+  if (is_superseded && !held->meta.deleted && !record.has_value && now.steady < awaits_hedged_until_) return false;
   // The loader begins after its grant, and a notice reports any later write.
   const bool precedes_loads = answer.outcome == crdt::Outcome::granted && answer.has_row;
   if (!is_superseded) merge(now, answer.has_row ? record : crdt::Incoming{.meta = meta}, precedes_loads);
+  return true;
+}
+
+bool FollowerCopies::is_abreast(const Stamps& watermarks) const {
+  const auto trails = [&](const auto& row) {
+    const auto& [origin, member] = row;
+    const Hlc first = origin == member_ ? heard_ : cluster_.watermarks.of(origin);
+    const Ms interval =
+        member.region == options_.region ? timing::near_heartbeat_idle : timing::remote_heartbeat_idle;
+    return Silence{first.ms() - crdt::find_stamp(watermarks, origin).ms()}.misses_heartbeat(interval);
+  };
+  return unsafe_up_to(applied_, watermarks).is_zero() && std::ranges::none_of(cluster_.membership.all(), trails);
+}
+
+bool FollowerCopies::take_second(Now now, crdt::KeyHash hash, const FollowerUpdate& answer,
+                                 const Stamps& watermarks) {
+  const crdt::Incoming record = answer.record.value_or(crdt::Incoming{});
+  const crdt::Meta& meta = record.meta;
+  const std::optional<crdt::Outgoing> held = store_.peek(hash);
+  const Hlc forgotten = unsafe_up_to(store_.gc_horizons(), watermarks);
+  const WallMs time = member_time(now);
+  // A loader's result that was not stored has no version, and its load began after the call.
+  if (meta.stamp.hlc.is_zero())
+    return record.has_value ||
+           (forgotten.is_zero() && (!held || held->meta.deleted || held->meta.expires() <= time));
+  // The first member would never accept a version from a clock that is far ahead.
+  if (meta.hash != hash || meta.stamp.hlc.ms() > time + store_.options().max_drift) return false;
+  if (meta.as_of <= forgotten || (held && crdt::compare({.meta = held->meta}, record) > 0)) return false;
+  if (record.has_value && !store_.serves({meta, crdt::copy_entry(record)}, time)) return false;
+  if (meta.stamp.hlc > cluster_.watermarks.of(meta.stamp.origin)) {
+    learn_stamp(lacked_, meta.stamp.origin, meta.stamp.hlc);
+    awaits_hedged_until_ = suspect_at(now.steady);
+  }
+  merge(now, {.meta = meta}, answer.outcome == crdt::Outcome::granted);
   return true;
 }
 

@@ -42,7 +42,7 @@ class FollowerCopies : Component {
     return lost_ && lost_->region != region && now.steady - lost_->advanced_at < timing::guest_patience;
   }
 
-  void on_attached(Now now, const FollowerUpdate& first);
+  void on_attached(Now now, Origin member, const FollowerUpdate& first);
   /// Applies an update's time, invalidation notices and watermarks. If the update also answers a call,
   /// ignores the answer. `asked_at` is when this node sent that call, and bounds the error of clock_offset().
   void on_update(Now now, const FollowerUpdate& update, std::optional<SteadyMs> asked_at);
@@ -50,6 +50,20 @@ class FollowerCopies : Component {
   /// Merges the record of a member's answer, which must have one, into the store. Stores the value only if the
   /// member will report the key's next change. Returns false if the value may be outdated.
   [[nodiscard]] bool take(Now now, const FollowerUpdate& answer);
+
+  /// Returns the member that has last attached this node, even if it is lost.
+  [[nodiscard]] Origin member() const { return member_; }
+  /// Called when a `wait_applied` ends. That call also succeeds if this node's watermarks cover the write.
+  void on_waited(const Stamp& write, bool is_applied) {
+    if (is_applied || write.hlc <= cluster_.watermarks.of(write.origin)) learn_stamp(applied_, write.origin, write.hlc);
+  }
+  /// Returns true if a second member with these watermarks has the writes for which `wait_applied` has succeeded,
+  /// and trails the first member by at most a heartbeat.
+  [[nodiscard]] bool is_abreast(const Stamps& watermarks) const;
+  /// Like take(), for the answer of a second member with these watermarks, which may lack a record. Stores only
+  /// the version, so that take() rejects older answers until the first member has that version too.
+  [[nodiscard]] bool take_second(Now now, crdt::KeyHash hash, const FollowerUpdate& answer,
+                                 const Stamps& watermarks);
 
  private:
   struct LostHost {
@@ -69,9 +83,13 @@ class FollowerCopies : Component {
   Hlc heard_;  // The member's hybrid time in its last update.
   Hlc floor_;
   Stamps seen_;  // For each origin, the latest stamp that any member has sent.
-  // The part of `seen_` that the present member may lack: stamps from earlier members that are above the
-  // present member's watermarks.
+  // The part of `seen_` that the present member may lack: stamps from earlier and second members that are
+  // above the present member's watermarks.
   Stamps lacked_;
+  Stamps applied_;  // For each origin, the latest write for which `wait_applied` has succeeded.
+  Origin member_ = Origin::none;
+  // Until this time, the member's miss may only mean that it still lacks a value that the second member has served.
+  SteadyMs awaits_hedged_until_{};
   std::optional<LostHost> lost_;
 };
 

@@ -20,11 +20,18 @@ void Following::resolved(const std::string& name, const std::vector<Address>& ad
                          const std::string& problem) {
   names_.on_resolved(name, addresses);
   search_.on_resolved(name, addresses.empty() ? std::optional{Words{problem}} : std::nullopt);
+  timers_.now(Timer::second_link);
+}
+
+void Following::connected(Now now, LinkId link) {
+  link == second_.id() ? second_.on_connected(now) : search_.on_connected(now, link);
 }
 
 void Following::receive(Now now, LinkId from, const Received& message) {
   if (search_.has(from)) {
     if (auto found = search_.on_message(now, from, message)) attach(now, *std::move(found));
+  } else if (from == second_.id()) {
+    on_second(now, message);
   } else if (member_ && member_->link == from) {
     heard(now, from);
     if (const auto* update = std::get_if<FollowerUpdate>(&message)) on_update(now, *update);
@@ -33,12 +40,18 @@ void Following::receive(Now now, LinkId from, const Received& message) {
     if (const auto* members = std::get_if<Members>(&message)) {
       search_.learn(now, *members, *member_->hello);
       copies_.on_members(now, *members);
+      name_second_members(*members);
     }
   }
 }
 
 void Following::heard(Now now, LinkId from) {
-  if (member_ && member_->link == from) heard_at_ = now.steady;
+  if (from == second_.id()) second_.on_heard();
+  if (!member_ || member_->link != from) return;
+  heard_at_ = now.steady;
+  const bool has_held = lateness_.holds_calls(now.steady);
+  end_lateness();
+  if (has_held && state_ == State::attached) send_unsent(now);
 }
 
 void Following::disconnected(Now now, LinkId link, const std::string& reason) {
@@ -52,6 +65,8 @@ void Following::disconnected(Now now, LinkId link, const std::string& reason) {
         link == refused_);
   } else if (member_ && member_->link == link) {
     lose_member(now, reason, false);
+  } else if (link == second_.id()) {
+    second_.fail(now);
   } else if (next_member_ && next_member_->link == link) {
     outbox_.add(Disconnect{std::exchange(next_member_, std::nullopt)->link});
   }
@@ -79,7 +94,8 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
   ++updates_;
   if (state_ == State::attaching) {
     const Ms listed_offset = copies_.wall_offset();
-    copies_.on_attached(now, update);
+    copies_.on_attached(now, member_->hello->origin, update);
+    second_.on_first_attached(now);
     check_listed_times(now, listed_offset);
     state_ = State::repeating;
     ++stats_.links_opened;
@@ -98,6 +114,7 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
   } else if (is_answer) {
     on_answer(now, call->second, update);
   }
+  note_probe_answer(now, update);
   if (answers_part(update)) on_part_answered(now, update);
   // A member that is cut off may yet crash with the writes, so they stay listed for as long as this node runs.
   listed_.release(now, update.released, update.is_cut_off && !leave_by_);
@@ -122,6 +139,7 @@ void Following::report_hits(Now now) {
 
 void Following::part_if_due(Now now) {
   if (state_ != State::attached || (!next_member_ && !leave_by_)) return;
+  send_unsent(now);
   state_ = State::parting;
   tell(now, errand::Leave{});
 }
@@ -131,12 +149,15 @@ void Following::lose_member(Now now, const std::string& reason, bool is_goodbye)
   if (was_attached) store_.drop_copies(crdt::clear_hash);
   const Contact lost = *std::exchange(member_, std::nullopt);
   state_ = State::searching;
+  end_lateness();
   timers_.now(Timer::following);
   outbox_.add(Disconnect{lost.link});
   if (was_attached) {
     patient_until_ = now.steady + timing::member_wait;
     interrupt_repetition(now, is_goodbye);
     interrupt_calls(now, is_goodbye);
+    scan_ = {};
+    hedge(now);
     if (!is_goodbye) {
       ++stats_.links_lost;
       outbox_.log(now, Severity::warning, Topic::lost, lost.target, "lost the member ",
@@ -151,6 +172,8 @@ void Following::lose_member(Now now, const std::string& reason, bool is_goodbye)
 SteadyMs Following::overdue_at() const {
   SteadyMs overdue = suspect_at(heard_at_);
   if (state_ == State::attaching) return overdue + 2 * store_.options().max_drift;
+  // The calls themselves may have been answered by the second member.
+  if (const auto since = lateness_.awaited_since()) overdue = std::min(overdue, *since + timing::member_wait);
   if (part_) overdue = std::min(overdue, std::max(part_->sent_at, heard_at_) + timing::member_wait);
   for (const auto& [number, call] : calls_) {
     if (call.phase != Call::Phase::sent && call.phase != Call::Phase::confirming) continue;
@@ -180,7 +203,10 @@ void Following::wake(Now now) {
     review_calls(now);
   }
   if (leave_by_) leave(now, {});
-  if (!timers_.is_due(Timer::search, now.steady) || gone()) return;
+  if (gone()) return;
+  if (timers_.is_due(Timer::probe, now.steady)) on_probe_tick(now);
+  if (timers_.is_due(Timer::second_link, now.steady)) second_.on_tick(now, is_calm() && !leave_by_);
+  if (!timers_.is_due(Timer::search, now.steady)) return;
   if (auto found = search_.on_tick(now)) attach(now, *std::move(found));
 }
 
@@ -193,6 +219,7 @@ void Following::leave(Now now, Ms timeout) {
   while (member_) lose_member(now, "it has not said goodbye in time", false);
   state_ = State::gone;
   search_.stop();
+  second_.close(now);
   while (!calls_.empty()) give_up(now, calls_.begin());
   stats_.writes_unsent_at_close += listed_.size();
   if (listed_.size() != 0)

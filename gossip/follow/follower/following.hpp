@@ -6,13 +6,18 @@
 // gives it a new stamp. An unanswered write returns only at that deadline, so it cannot overwrite the caller's
 // later writes.
 // following.cpp manages the link, following_calls.cpp the calls, and following_writes.cpp the repetition.
+// following_hedges.cpp asks a second member while the first is late.
 #pragma once
 
 #include <deque>
 #include <map>
+#include <set>
 
 #include "gossip/follow/follower/follower_copies.hpp"
+#include "gossip/follow/follower/hedge_budget.hpp"
+#include "gossip/follow/follower/member_lateness.hpp"
 #include "gossip/follow/follower/member_search.hpp"
+#include "gossip/follow/follower/second_link.hpp"
 #include "gossip/follow/follower/write_list.hpp"
 
 namespace geolru::gossip {
@@ -23,6 +28,7 @@ class Following : Component {
       : Component{context},
         names_{context},
         search_{context, now, names_},
+        second_{context, names_, [this](Now at) { on_second_closed(at); }},
         copies_{context, now, cluster},
         listed_{context},
         patient_until_{now.steady + options_.connect_timeout} {}
@@ -31,7 +37,7 @@ class Following : Component {
 
   /// FollowerEngine calls these methods. engine.hpp documents them.
   void resolved(const std::string& name, const std::vector<Address>& addresses, const std::string& problem);
-  void connected(Now now, LinkId link) { search_.on_connected(now, link); }
+  void connected(Now now, LinkId link);
   void receive(Now now, LinkId from, const Received& message);
   void disconnected(Now now, LinkId link, const std::string& reason);
   void refused_credentials(LinkId link) { refused_ = link; }
@@ -47,6 +53,7 @@ class Following : Component {
   [[nodiscard]] std::string_view host_region() const {
     return is_guest() ? member_->hello->region : std::string_view{};
   }
+  [[nodiscard]] LinkId second_link() const { return second_.id(); }
   /// Returns the number of FollowerUpdate messages received from members.
   [[nodiscard]] std::uint64_t updates() const { return updates_; }
 
@@ -57,7 +64,8 @@ class Following : Component {
 
  private:
   /// In the state `repeating`, this node has yet to send some of its list. In `parting`, it has asked its
-  /// member to end the link with a goodbye. New calls wait in every state but `attached`.
+  /// member to end the link with a goodbye. New calls wait in every state but `attached`, and there while
+  /// MemberLateness holds them.
   enum class State : std::uint8_t { searching, attaching, repeating, attached, parting, gone };
   struct Call {
     CallId id{};
@@ -69,8 +77,10 @@ class Following : Component {
     Stamp deadline = {};  ///< The latest stamp that the member to which a write was sent may give it.
     Stamp write = {};
     /// A write is `lost` if its link ended before the answer. The member may still execute the write, so the
-    /// call returns only at its deadline.
-    enum class Phase : std::uint8_t { unsent, sent, confirming, lost } phase = Phase::unsent;
+    /// call returns only at its deadline. A loader's result is `at_second` if the second member has granted it.
+    enum class Phase : std::uint8_t { unsent, sent, confirming, lost, at_second } phase = Phase::unsent;
+    /// A hedge has `ended` if the second member's answer is no longer awaited, and has not ended the call.
+    enum class Hedge : std::uint8_t { none, asked, ended, won } hedge = Hedge::none;
     bool has_shed_value = false;  ///< The call was a set, and became an erase because too much was pending.
     bool is_retried = false;      ///< The call is a fetch whose first link has ended.
     bool is_doubted = false;      ///< The answer has no value, but the member may still have to copy it.
@@ -82,12 +92,26 @@ class Following : Component {
       return erase != nullptr ? std::span{erase->hashes} : std::span{&hash, 1};
     }
     [[nodiscard]] bool is_listed() const { return is_plain_write() || terms.is_update; }
+    /// Nobody waits for a refresh, and the write that follows a `rewrite` needs the first member anyway.
+    [[nodiscard]] bool may_be_hedged() const {
+      if (const auto* const read = std::get_if<errand::Read>(&errand))
+        return read->purpose != FetchPurpose::rewrite;
+      const auto* const load = std::get_if<errand::Load>(&errand);
+      return load != nullptr && load->mode == errand::Load::Mode::shared && operation.view().seen == 0;
+    }
   };
   using Table = std::map<std::uint64_t, Call>;
   /// The part of the list that the member has yet to answer.
   struct Part {
     SteadyMs sent_at{};
     Hlc deadline = {};  ///< Zero if none of the part's writes gets a new stamp.
+  };
+
+  /// How far hedge() has come since the member became late or was lost.
+  struct Scan {
+    std::uint64_t last_call = 0;
+    std::set<crdt::KeyHash> written;
+    bool has_group_erase = false;  ///< Also set once `written` is full.
   };
 
   /// A write is sent only if at least this much time remains until its deadline, because the member closes the
@@ -98,6 +122,7 @@ class Following : Component {
 
   [[nodiscard]] bool has_member() const { return is_ready() || state_ == State::repeating; }
   [[nodiscard]] bool is_guest() const { return member_ && member_->hello->region != options_.region; }
+  [[nodiscard]] bool is_calm() const { return is_ready() && !lateness_.is_late(); }
   [[nodiscard]] bool loads_alone(const Call& call) const;
   [[nodiscard]] bool keeps_copy(const Call& call) const;
   void attach(Now now, Contact contact);
@@ -109,7 +134,10 @@ class Following : Component {
   [[nodiscard]] SteadyMs overdue_at() const;
 
   Table::iterator add(Call call);
+  [[nodiscard]] crdt::KeyHash key_hash_of(const Call& call) const;
+  [[nodiscard]] FollowerCall message_of(Now now, const Call& call);
   void send(Now now, Call& call);
+  void send_unsent(Now now);
   void interrupt_calls(Now now, bool is_goodbye);
   void review_calls(Now now);
   void on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer);
@@ -126,8 +154,24 @@ class Following : Component {
   void on_part_answered(Now now, const FollowerUpdate& answer);
   void interrupt_repetition(Now now, bool is_goodbye);
 
+  void await_answer(Now now);
+  void on_probe_tick(Now now);
+  void note_probe_answer(Now now, const FollowerUpdate& update);
+  void end_lateness();
+  void name_second_members(const Members& members);
+  void hedge(Now now);
+  void note_pending_write(const Call& call);
+  void send_hedge(Now now, Call& call);
+  void on_second(Now now, const Received& message);
+  void on_hedge_answer(Now now, Table::iterator entry, const FollowerUpdate& answer);
+  void end_hedge(Call& call);
+  void settle_hedge(Call& call);
+  [[nodiscard]] bool ends_load_at_second(Call& call);
+  void on_second_closed(Now now);
+
   Names names_;
   MemberSearch search_;
+  SecondLink second_;
   FollowerCopies copies_;
   WriteList listed_;
   std::optional<Part> part_;
@@ -139,6 +183,11 @@ class Following : Component {
   std::optional<SteadyMs> suspected_at_, leave_by_;
   LinkId refused_{};
   std::uint64_t updates_ = 0;
+
+  MemberLateness lateness_;
+  HedgeBudget budget_;
+  Scan scan_;
+  SteadyMs last_probe_at_{};
 
   Table calls_;  // The pending calls, keyed by a sequence number that gives their sending order.
   std::map<CallId, Table::iterator> by_id_;  // Invariant: has the same calls as `calls_`.

@@ -58,8 +58,14 @@ void Following::call(Now now, const CallRequest& request, Errand errand, crdt::K
   const Wait* const wait = std::get_if<Wait>(&entry->second.errand);
   if ((wait != nullptr && wait->write.origin == store_.self()) || gone() || loads_alone(entry->second))
     return give_up(now, entry);
-  if (state_ == State::attached) return send(now, entry->second);
-  timers_.now(Timer::following);
+  budget_.on_call();
+  if (ends_load_at_second(entry->second)) return;
+  if (state_ != State::attached) {
+    timers_.now(Timer::following);
+  } else if (!lateness_.holds_calls(now.steady)) {
+    send(now, entry->second);
+  }
+  hedge(now);
 }
 
 /// A guest's load does not wait for a host that is further away than the database. A refresh or a forced load does,
@@ -90,21 +96,37 @@ Following::Table::iterator Following::add(Call call) {
   return by_id_[entry->second.id] = entry;
 }
 
-void Following::send(Now now, Call& call) {
+crdt::KeyHash Following::key_hash_of(const Call& call) const {
+  return is<errand::Load, errand::Loaded>(call.errand) ? store_.hash(call.operation.view().key) : call.hash;
+}
+
+/// The caller adds the deadline of a write.
+FollowerCall Following::message_of(Now now, const Call& call) {
   FollowerCall message{call.id, call.operation.view(), call.terms, call.errand, {}, call.hash};
+  if (!may_write(call.errand)) message.terms.timeout -= now.steady - call.began;
+  if (is<errand::Load>(call.errand)) message.time = copies_.floor_of(key_hash_of(call));
+  return message;
+}
+
+void Following::send(Now now, Call& call) {
+  FollowerCall message = message_of(now, call);
   if (may_write(call.errand)) {
     const Ms left =
         call.is_plain_write() ? call.began + timing::member_wait - now.steady : timing::member_wait;
     message.time = Hlc::at(copies_.member_time(now) + left);
     call.deadline = {message.time, member_->hello->origin};
-  } else {
-    message.terms.timeout -= now.steady - call.began;
-    if (is<errand::Load>(call.errand)) message.time = copies_.floor_of(store_.hash(message.operation.key));
   }
   call.phase = Call::Phase::sent;
   call.sent_at = told_at_ = now.steady;
   timers_.schedule_by(Timer::following, call.began + timing::member_wait);
   outbox_.send(member_->link, std::move(message));
+  await_answer(now);
+}
+
+void Following::send_unsent(Now now) {
+  for (auto& [number, call] : calls_) {
+    if (call.phase == Call::Phase::unsent) send(now, call);
+  }
 }
 
 /// Called when the link has ended. If the member said goodbye, it has executed none of the unanswered calls.
@@ -143,6 +165,8 @@ void Following::review_calls(Now now) {
     const Call& call = entry->second;
     awaits_write = awaits_write || (call.phase == Call::Phase::sent && call.is_listed());
     if (call.phase != Call::Phase::unsent && call.phase != Call::Phase::lost) continue;
+    // A call that is held back waits until the member is heard, or lost.
+    if (call.phase == Call::Phase::unsent && state_ == State::attached) continue;
     // Writes are listed in the order of their calls, so an unsent one waits for the answers to earlier ones.
     if (awaits_write && call.phase == Call::Phase::unsent && call.is_listed()) {
       timers_.schedule_by(Timer::following, now.steady + sending_margin / 4);
@@ -234,6 +258,7 @@ void Following::finish_confirming(std::size_t index) {
 }
 
 void Following::finish(Table::iterator entry, Decision decision, const crdt::Meta& meta) {
+  settle_hedge(entry->second);
   const Call call = std::move(calls_.extract(entry).mapped());
   by_id_.erase(call.id);
   call_bytes_ -= call.operation.bytes();
@@ -243,7 +268,8 @@ void Following::finish(Table::iterator entry, Decision decision, const crdt::Met
     if (decision.outcome == Outcome::conflict) ++stats_.follower_loads_behind;
     if (decision.outcome != Outcome::written && loaded->result == LoadResult::Kind::value)
       ++stats_.follower_loads_not_stored;
-  } else if (is<Wait>(call.errand)) {
+  } else if (const Wait* const wait = std::get_if<Wait>(&call.errand)) {
+    if (wait->goal == Wait::Goal::applied) copies_.on_waited(wait->write, decision.outcome == Outcome::written);
     outbox_.add(Confirmed{call.id, decision.outcome == Outcome::written});
   } else if (is<errand::Read>(call.errand)) {
     if (decision.entry) ++stats_.fetches_found;

@@ -74,9 +74,7 @@ void Following::repeat_next_part(Now now) {
   if (listed_.has_unsent()) send_part(now, listed_.take_part(part_bytes_, adds_calls));
   if (listed_.has_unsent()) return;
   state_ = State::attached;
-  for (auto& [number, call] : calls_) {
-    if (call.phase == Call::Phase::unsent) send(now, call);
-  }
+  send_unsent(now);
   part_if_due(now);
 }
 

@@ -45,6 +45,8 @@ class MemberSearch : Component {
   void on_member_lost(const Contact& lost, bool was_attached);
   /// Called when the follower has left its cluster.
   void stop() { dials_.abandon(); }
+  /// Returns the addresses of the region's members, best first.
+  [[nodiscard]] const std::vector<std::string>& members() const { return members_; }
   [[nodiscard]] bool has_failed() const { return rounds_failed_ != 0; }
   /// Returns false at a site that seems to have no members by design.
   [[nodiscard]] bool expects_home() const { return has_known_member_ || failures_.has_silent_home(); }

@@ -50,12 +50,14 @@ void WriteList::add(Now now, const crdt::Incoming& record, Hlc release_at, Origi
   if (const auto before = by_hash_.find(record.meta.hash); before != by_hash_.end()) remove(before->second);
   const auto added = rows_.emplace_hint(rows_.end(), ++last_row_, std::move(row));
   if (added->second.value) value_bytes_ += bytes;
+  if (is_group(record.meta.hash)) ++group_rows_;
   by_hash_.emplace(record.meta.hash, added);
   make_room(now);
 }
 
 void WriteList::remove(Rows::iterator row) {
   drop_value(row->second);
+  if (is_group(row->second.meta.hash)) --group_rows_;
   calls_.erase(row->second.meta.hash);
   by_hash_.erase(row->second.meta.hash);
   rows_.erase(row);

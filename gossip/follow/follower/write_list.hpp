@@ -51,6 +51,8 @@ class WriteList : Component {
   /// Makes all rows unsent again.
   void on_link_lost(Now now);
 
+  /// Returns true if a listed write may change the key.
+  [[nodiscard]] bool may_change(crdt::KeyHash hash) const { return group_rows_ != 0 || by_hash_.contains(hash); }
   [[nodiscard]] std::size_t size() const { return rows_.size(); }
   void add_to(Health& health, Now now) const;
 
@@ -78,6 +80,7 @@ class WriteList : Component {
   std::unordered_map<crdt::KeyHash, Rows::iterator> by_hash_;  // Never iterated.
   std::map<crdt::KeyHash, crdt::Meta> calls_;  // The unanswered forms of answered rows with a `sent_to`.
   std::uint64_t last_row_ = 0;
+  std::size_t group_rows_ = 0;  // The number of rows of tags and clears.
   // The present member has answered the repetition of the rows up to `repeated_`, and was sent those up to
   // `sent_`.
   std::uint64_t repeated_ = 0, sent_ = 0;

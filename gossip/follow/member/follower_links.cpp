@@ -16,6 +16,9 @@ constexpr Ms dismissal_wait{300};
 constexpr Ms transition_check{2};
 /// A follower that takes this long to acknowledge a notice may be why neighbours find this member slow.
 constexpr Ms slow_acknowledgement{40};
+/// After it has shed second links, a member admits none for this long. The descriptors that it has freed would
+/// otherwise make it seem to have room again.
+constexpr Ms seconds_refused_for{600'000};
 
 auto holder_of(const FollowerLinks::Follower& follower) {
   return static_cast<crdt::FollowerRows::Holder>(follower.link);
@@ -37,10 +40,17 @@ void FollowerLinks::adopt(Now now, Link& link) {
                             link.peer().max_ttls().longest(), now.steady, now.steady})
           .first->second;
   follower.is_guest = link.peer().region != options_.region;
+  follower.is_second = link.peer().is_second;
   sessions_.give_away(now, link);
   timers_.schedule_by(Timer::followers, now.steady + timing::round_interval);
-  if (followers_.size() > limits::links_max) return close(now, follower, "it has too many followers");
-  if (lacks_descriptors_) {
+  const bool is_full = followers_.size() > limits::links_max;
+  if (follower.is_second) {
+    const bool has_room = !is_full && !lacks_descriptors_ && now.steady >= refuses_seconds_until_;
+    return has_room && serves(now) ? attach_second(now, follower) : close(now, follower, {});
+  }
+  const bool takes_second_place = (is_full || lacks_descriptors_) && close_second_links(now, 1) != 0;
+  if (is_full && !takes_second_place) return close(now, follower, "it has too many followers");
+  if (lacks_descriptors_ && !takes_second_place) {
     outbox_.log(now, Severity::warning, Topic::turned_away, std::string_view{},
                 "turn away a connection from ", follower.name,
                 ": few open files are left for followers; raise `ulimit -n`");
@@ -48,6 +58,45 @@ void FollowerLinks::adopt(Now now, Link& link) {
   }
   list_members(now);
   transmit(now, follower, members_);
+}
+
+void FollowerLinks::attach_second(Now now, Follower& follower) {
+  store_.follower_rows().add_holder(holder_of(follower));
+  follower.phase = Phase::attached;
+  send(now, follower, {});
+}
+
+/// Returns the number of links closed.
+std::size_t FollowerLinks::close_second_links(Now now, std::size_t most) {
+  std::size_t closed = 0;
+  for (auto& [link, follower] : followers_) {
+    if (closed == most || !follower.is_second || follower.phase == Phase::broken) continue;
+    close(now, follower, {});
+    ++closed;
+  }
+  return closed;
+}
+
+void FollowerLinks::shed_second_links(Now now) {
+  constexpr std::size_t few = 64;
+  const auto seconds = std::ranges::count_if(followers_, [](const auto& each) { return each.second.is_second; });
+  refuses_seconds_until_ = now.steady + seconds_refused_for;
+  if (close_second_links(now, std::max(static_cast<std::size_t>(seconds) / 2, few)) == 0) return;
+  outbox_.log(now, Severity::warning, Topic::turned_away, "second links",
+              "half of the limit on open files is in use, so this member closes second links of followers, "
+              "whose reads then wait for a late member; raise `ulimit -n`");
+}
+
+/// A confirmed logout may have skipped a member that has stalled, or is not in step with the writer. The follower
+/// itself compares this node's watermark of the late member with what it has last heard from there.
+bool FollowerLinks::may_answer_hedge(Now now, const FollowerCall& call) const {
+  const SteadyMs stalled_until = cluster_.stalls.last(now, Stalls::confirmation).until;
+  if (now.steady < stalled_until + timing::round_interval || cluster_.stalls.is_behind(now) ||
+      cluster_.impairments.stands_aside(now))
+    return false;
+  const bool is_checked = is<errand::Read>(call.errand) && call.terms.timeout > Ms::zero();
+  const bool is_session = store_.options().key_rules.of(call.operation.key) == crdt::KeyRule::session;
+  return !(is_checked || is_session) || cluster_.peers.are_neighbours_in_step(now, call.late_member);
 }
 
 FollowerLinks::Follower* FollowerLinks::find(LinkId link) {
@@ -83,6 +132,7 @@ void FollowerLinks::on_sent(Follower& follower, std::size_t bytes) {
 }
 
 void FollowerLinks::dismiss(Now now, Follower& follower) {
+  if (follower.is_second) return close(now, follower, {});
   if (follower.phase < Phase::attached) return close(now, follower, "it takes no followers now");
   if (follower.phase != Phase::attached) return;
   follower.phase = Phase::dismissed;
@@ -143,6 +193,7 @@ void FollowerLinks::send(Now now, Follower& follower, FollowerUpdate update,
   if (follower.version < protocol_version_of_flushes &&
       std::ranges::count(update.notices, crdt::flush_hash, &crdt::Meta::hash) != 0)
     update.drops_all = true;
+  if (follower.is_second) update.watermarks = take_watermarks(follower);
   update.now = store_.clock().tick(now.wall);
   update.wall = now.wall;
   const bool awaits_release = follower.written > follower.released;
@@ -201,6 +252,7 @@ void FollowerLinks::send_notices(Now now) {
   for (auto& [link, own] : notices) {
     Follower* const follower = find(link);
     if (follower == nullptr || follower->phase < Phase::attached) continue;
+    if (follower->is_second && follower->hedged_loads.empty()) continue;
     // If the follower has too many unacknowledged batches of notices (epochs), replaces them with one entry
     // that is already overdue. That bounds the queue, and confirmed writes stop waiting for this follower.
     if (follower->epochs.size() == awaited_epochs_max) follower->epochs = {{epoch - 1, SteadyMs{}}};
@@ -238,9 +290,13 @@ void FollowerLinks::list_members(Now now) {
   members_.members = std::move(members);
 }
 
+/// Returns the watermarks that have risen since the follower was last sent any.
+Stamps FollowerLinks::take_watermarks(Follower& follower) const {
+  return cluster_.watermarks.since(std::exchange(follower.watermarks_revision, cluster_.watermarks.revision()));
+}
+
 void FollowerLinks::send_heartbeat(Now now, Follower& follower, FollowerUpdate update) {
-  update.watermarks =
-      cluster_.watermarks.since(std::exchange(follower.watermarks_revision, cluster_.watermarks.revision()));
+  update.watermarks = take_watermarks(follower);
   follower.heartbeat_at = now.steady;
   send(now, follower, std::move(update));
   if (std::exchange(follower.members_revision, members_revision_) != members_revision_)
@@ -303,7 +359,7 @@ void FollowerLinks::review(Now now, Follower& follower, bool wants_reads) {
     // this follower, which is not attached yet.
     send_heartbeat(now, follower, {.notices = store_.erased_namespaces(), .has_row = true});
     if (follower.phase == Phase::attaching) follower.phase = Phase::attached;
-  } else if (follower.phase == Phase::attached) {
+  } else if (follower.phase == Phase::attached && !follower.is_second) {
     const bool is_awaited = follower.calls != 0 || follower.written > follower.released;
     if (wants_reads || now.steady - follower.heartbeat_at >= timing::near_heartbeat_idle ||
         (is_awaited && now.steady - follower.told_at >= timing::round_interval))
@@ -348,7 +404,7 @@ void FollowerLinks::settle_barrier(Now now) {
 
 std::size_t FollowerLinks::attached() const {
   return static_cast<std::size_t>(
-      std::ranges::count(followers_, Phase::attached, [](const auto& each) { return each.second.phase; }));
+      std::ranges::count_if(followers_, [](const auto& each) { return each.second.phase == Phase::attached && !each.second.is_second; }));
 }
 
 void FollowerLinks::add_to(Health& health, Now now) const {

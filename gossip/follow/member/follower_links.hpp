@@ -4,10 +4,14 @@
 // These links are not in Links, so no other component sees them. Each link delivers in order, and the member
 // sends all pending notices before an answer. So a follower never receives a key's new value ahead of the
 // notice that invalidates the old value.
+//
+// A follower's *second link* carries only the reads and loads that it hedges while its own member is late. Such a
+// link is attached at once, gets no heartbeats, and gets notices only while it has a load. It takes only spare room.
 #pragma once
 
 #include <deque>
 #include <map>
+#include <set>
 
 #include "gossip/liveness/delays.hpp"
 #include "gossip/session/sessions.hpp"
@@ -30,6 +34,8 @@ class FollowerLinks : Component {
     SteadyMs told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;
     bool is_guest = false;  ///< The follower belongs to another region, so no confirmation waits for it.
+    bool is_second = false;
+    std::set<CallId> hedged_loads = {};  ///< The loads on a second link that the follower has yet to end.
     Hlc floor = {};         ///< The follower is attached once this node's clock has passed this time.
     /// `written` is the stamp of the follower's last write. `released` is the latest stamp that this node has
     /// reported to the follower as replicated: the neighbours have all of this node's writes up to it.
@@ -57,6 +63,8 @@ class FollowerLinks : Component {
   void adopt(Now now, Link& link);
   /// While this is set, adopt() turns followers away, which leaves the last descriptors to members' links.
   void set_lacks_descriptors(bool lacks) { lacks_descriptors_ = lacks; }
+  /// Closes half of the second links, or all of a few, and admits no others for a while.
+  void shed_second_links(Now now);
   /// Returns the follower on a link, or null if there is none or its link is closed. The pointer stays valid
   /// until take_closed() removes the follower.
   [[nodiscard]] Follower* find(LinkId link);
@@ -69,6 +77,8 @@ class FollowerLinks : Component {
   void close(Now now, Follower& follower, const std::string& reason);
   [[nodiscard]] std::vector<LinkId> take_closed();
 
+  /// Returns true if this node is current enough to answer a call on a second link.
+  [[nodiscard]] bool may_answer_hedge(Now now, const FollowerCall& call) const;
   /// Subscribes the follower to the key's next change. Returns the key's record, which includes the value
   /// only if the value may be served.
   std::optional<crdt::Outgoing> watch(Now now, Follower& follower, crdt::KeyHash hash);
@@ -89,6 +99,8 @@ class FollowerLinks : Component {
 
  private:
   [[nodiscard]] bool serves(Now now) const;
+  void attach_second(Now now, Follower& follower);
+  std::size_t close_second_links(Now now, std::size_t most);
   [[nodiscard]] bool is_skipped(Now now, const Follower& follower) const;
   [[nodiscard]] Hlc released(Now now) const;
   [[nodiscard]] bool is_cut_off(Now now) const;
@@ -96,6 +108,7 @@ class FollowerLinks : Component {
   void send_notices(Now now);
   [[nodiscard]] bool runs_abroad(Now now, Origin member) const;
   void list_members(Now now);
+  [[nodiscard]] Stamps take_watermarks(Follower& follower) const;
   void send_heartbeat(Now now, Follower& follower, FollowerUpdate update);
   void on_tick(Now now);
   void review(Now now, Follower& follower, bool wants_reads);
@@ -113,6 +126,7 @@ class FollowerLinks : Component {
   // of that sum measures how many entries have been added since.
   std::uint64_t turnover_ = 0, generation_ = 0;
   Origin origin_ = store_.self();
+  SteadyMs refuses_seconds_until_{};
   bool is_barrier_due_ = false;
   bool lacks_descriptors_ = false;
 };

@@ -12,6 +12,7 @@ constexpr std::size_t served_bytes_max = std::size_t{256} << 20;
 /// Maximum number of one follower's writes that this node confirms at a time. Further writes wait for a free
 /// slot. This node then confirms only the newest of them, which also confirms the earlier ones.
 constexpr std::size_t confirmations_per_follower_max = 64;
+constexpr const char* only_queries = "its second link takes only reads and loads";
 constexpr const char* came_too_late = "its write has come too late";
 
 crdt::Meta record_of(crdt::KeyHash hash, const crdt::Written& written) {
@@ -34,6 +35,9 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
     return followers_.on_noticed(now, follower, noticed->epoch);
   if (is<errand::Leave>(errand)) return followers_.dismiss(now, follower);
   if (follower.phase != FollowerLinks::Phase::attached) return;
+  if (is<errand::Probe>(errand)) return followers_.send(now, follower, {.id = call.id});
+  if (follower.is_second && !is<errand::Read, errand::Load, errand::Loaded>(errand))
+    return followers_.close(now, follower, only_queries);
   if (const auto* hits = std::get_if<errand::Hits>(&errand))
     return read_reports_.on_follower_hits(now, hits->hashes);
   if (is<errand::Loaded>(errand)) return on_loaded(now, follower, call);
@@ -51,7 +55,8 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
       .keeps_entry = call.operation.action != crdt::Operation::Action::increment,
       .changes_value = call.operation.action > crdt::Operation::Action::expire,
       .bytes = call.operation.key.size() + call.operation.value.size()};
-  if (!has_room(follower, running) || running_.contains(number))
+  if (!has_room(follower, running) || running_.contains(number) ||
+      (follower.is_second && !followers_.may_answer_hedge(now, call)))
     return followers_.send(now, follower, {.id = call.id, .outcome = Outcome::unreachable});
   begin(follower, number, running);
   if (is<errand::Decide>(errand)) {
@@ -94,7 +99,7 @@ void Serving::sample(Now now, const FollowerCall& call) {
 }
 
 bool Serving::has_room(const Follower& follower, const Running& call) const {
-  return follower.calls < calls_per_follower_max && running_.size() + grants_.size() < served_calls_max &&
+  return std::max(follower.calls, follower.hedged_loads.size()) < calls_per_follower_max && running_.size() + grants_.size() < served_calls_max &&
          running_bytes_ + call.bytes <= served_bytes_max;
 }
 
@@ -158,6 +163,7 @@ crdt::Meta Serving::erase_for(Now now, const Follower& follower, crdt::KeyHash h
 
 void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetition& part) {
   if (follower.phase != FollowerLinks::Phase::attached) return;
+  if (follower.is_second) return followers_.close(now, follower, only_queries);
   const crdt::OnBehalf on_behalf;
   RepeatedWrites::Notices notices;
   timers_.now(Timer::pump);
@@ -286,7 +292,11 @@ void Serving::take(Now now, const Decision& decision) {
 }
 
 void Serving::take(Now now, const FetchEnded& ended) {
-  if (ended.is_unreachable) return answer(now, static_cast<std::uint64_t>(ended.id), Outcome::unreachable);
+  if (const auto number = static_cast<std::uint64_t>(ended.id); ended.is_unreachable) {
+    const Follower* const asker = asker_of(number);
+    const bool is_final = ended.has_passed_late && asker != nullptr && asker->is_second;
+    return answer(now, number, is_final ? Outcome::declined : Outcome::unreachable);
+  }
   const crdt::Outgoing found = store_.serves(ended.record, now.wall) ? ended.record : crdt::Outgoing{};
   const auto flight = flights_.find(ended.hash);
   if (flight == flights_.end() || flight->second.fetch.id != ended.id)

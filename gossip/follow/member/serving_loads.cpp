@@ -11,6 +11,7 @@ void Serving::on_load(Now now, Follower& follower, const FollowerCall& call, std
   const crdt::KeyHash hash = store_.hash(key);
   Claimant claimant{number, call.operation.seen, std::min(call.time, store_.clock().last()),
                     now.steady + call.terms.timeout, now.steady + options_.load_wait};
+  if (follower.is_second) follower.hedged_loads.insert(call.id);
   if (load.mode == errand::Load::Mode::again) caller_store_.supersede_loads(hash);
   if (load.mode != errand::Load::Mode::shared) return grant(now, key, claimant);
   // Subscribes the follower to the key's invalidations. If the key is written during this load, the follower
@@ -100,6 +101,7 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
       result_kind == LoadResult::Kind::nothing && operation.value.empty() && !operation.entry.is_hash;
   const crdt::KeyHash hash = store_.hash(operation.key);
   const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(load_id));
+  follower.hedged_loads.erase(load_id);
   auto granted = grants_.extract(number);
   if (!granted.empty()) --follower.calls;
   answer(now, number, Outcome::declined);

@@ -213,6 +213,7 @@ void Driver::do_turn(Now now) {
     if (Connection* connection = find(link)) connection->resume_reading();
   }
   if (listener_) listener_->resume(now.steady);
+  check_descriptors(now.steady);
   advance_handshakes(now);
   run_engine(now);
   perform_outputs();
@@ -310,6 +311,14 @@ void Driver::tune_congestion(SteadyMs now) {
     if (!connection->tune_congestion()) continue;
     input([id = link, name = connection->congestion()](Engine& engine, Now) { engine.sends_by(id, name); });
   }
+}
+
+/// The application needs descriptors too, for example for Redis clients, so a check at each accept would not do.
+void Driver::check_descriptors(SteadyMs now) {
+  if (!listener_ || now < next_descriptor_check_) return;
+  next_descriptor_check_ = now + descriptor_check;
+  if (!listener_->has_spare_descriptors())
+    input([](Engine& engine, Now at) { as_member(engine).shed_second_links(at); });
 }
 
 void Driver::drop_all(const std::string& reason) {

@@ -76,6 +76,7 @@ class Driver final : private ConnectionOwner {
   [[nodiscard]] bool is_done(SteadyMs now);
   void drop_all(const std::string& reason);
   void tune_congestion(SteadyMs now);
+  void check_descriptors(SteadyMs now);
   void shut_down();
   void note_input() REQUIRES(engine_mutex_);
   [[nodiscard]] Connection* find(LinkId link) const;
@@ -188,6 +189,7 @@ class Driver final : private ConnectionOwner {
   std::vector<std::byte> open_buffer_;  // Holds decrypted bytes. Empty if links are plain.
   std::uint64_t turns_ = 0;
   SteadyMs next_tuning_{};     // When the round trips of connections are next checked.
+  SteadyMs next_descriptor_check_{};
   bool progressed_ = false;    // A peer may have acknowledged a write, so `on_progress_` must be called.
   bool found_writes_ = false;  // A writer called wake() before this iteration of the loop.
   bool busy_ = false;  // The store is being written often, so the loop's next iteration starts with a pause.

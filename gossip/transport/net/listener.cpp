@@ -62,6 +62,8 @@ void Listener::readable() {
   }
 }
 
+bool Listener::has_spare_descriptors() const { return OpenFiles::has_spare(socket_.get()); }
+
 void Listener::stop() {
   uv_poll_stop(poll_.get());
   resume_at_ = steady_now() + accept_pause;

@@ -26,6 +26,7 @@ class Listener {
 
   void resume(SteadyMs now);
   [[nodiscard]] std::optional<SteadyMs> resume_at() const { return resume_at_; }
+  [[nodiscard]] bool has_spare_descriptors() const;
 
  private:
   void readable();

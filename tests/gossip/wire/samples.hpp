@@ -58,6 +58,12 @@ inline Hello hello() {
           .capacity = 0x1'0000'0000};
 }
 
+inline Hello second_hello() {
+  Hello second = hello();
+  second.follows = second.is_second = true;
+  return second;
+}
+
 /// Records as they mostly are: one origin, a 16-byte key, a 100-byte value, one TTL.
 inline Records plain_records(std::size_t count) {
   Records records{.stream = 3};
@@ -277,6 +283,9 @@ inline std::vector<Message> all() {
       FollowerCall{.errand = errand::Noticed{4}},
       FollowerCall{.errand = errand::Hits{{crdt::KeyHash{3}}}, .hash = crdt::KeyHash{3}},
       FollowerCall{.errand = errand::Leave{}},
+      FollowerCall{.errand = errand::Probe{}},
+      FollowerCall{.operation = {.key = "k"}, .errand = errand::Load{}, .late_member = origin(2)},
+      second_hello(),
       FollowerUpdate{},
       FollowerUpdate{.now = hlc(9),
                      .released = hlc(8),
@@ -432,7 +441,7 @@ class Text {
     line("hello", m.version, m.max_ttl.count(), m.max_drift.count(), n(m.origin), n(m.wall));
     line(m.cluster, '|', m.region, '|', m.name, '|', m.address, '|', m.seen_as);
     line(m.member_stamp.raw, m.lifetime.count(), n(m.began), m.origins_hash, m.version_lowest, m.capacity);
-    line(m.identity, m.compresses, m.zone, m.other_max_ttl.count(), m.key_rules);
+    line(m.identity, m.compresses, m.zone, m.other_max_ttl.count(), m.key_rules, m.follows, m.is_second);
   }
   void add(const Goodbye& m) { line("goodbye", m.leaving, m.reason); }
   void add(const Members& m) {
@@ -583,7 +592,7 @@ class Text {
   }
   void add(const FollowerCall& m) {
     add(DecideRequest{m.id, m.operation, m.terms.confirms});
-    line("followerCall", m.errand.index(), m.time.raw, m.terms.timeout.count(), n(m.hash));
+    line("followerCall", m.errand.index(), m.time.raw, m.terms.timeout.count(), n(m.hash), n(m.late_member));
     line(static_cast<int>(m.terms.reach), m.terms.alone_if_unreachable, m.terms.is_alone,
          m.terms.has_fetched);
     const auto us = [](LoaderTime time) { return time ? time->count() : -1; };
