@@ -48,7 +48,7 @@ void RepetitionChecker::delivering(NodeId to, NodeId from, const gossip::Receive
     list.member = to;
     list.attached = {world_.store(to).clock().last(), world_.store(to).self()};
   } else if (const auto* update = std::get_if<gossip::FollowerUpdate>(received)) {
-    if (world_.is_trial(to, from)) return;
+    if (world_.is_trial(to, from) || world_.is_on_second_link()) return;
     List& list = lists_[to];
     // The request of an abandoned attempt to attach may have arrived after that of the present link.
     if (from != list.member) list.rows.clear();

@@ -217,7 +217,7 @@ void FollowerUsers::increment(NodeId node) {
 
 /// A follower forgets its stamps if they are far ahead of its new member's clock.
 void FollowerUsers::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
-  if (world_.is_trial(from, to) || world_.is_trial(to, from)) return;
+  if (world_.is_trial(from, to) || world_.is_trial(to, from) || world_.is_on_second_link()) return;
   const auto* call = std::get_if<gossip::FollowerCall>(received);
   if (call != nullptr && is<errand::Attach>(call->errand)) processes_[from].floor = call->time;
   const auto* update = std::get_if<gossip::FollowerUpdate>(received);
