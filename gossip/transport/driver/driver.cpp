@@ -413,7 +413,7 @@ void Driver::lost(Connection& connection, const char* reason) {
   guarded([&] {
     const ConnectionPtr closing = std::move(connections_.extract(connection.link()).mapped());
     if (closing->is_disconnecting()) return;
-    note_unfinished(*closing, reason);
+    note_unfinished(*closing, reason, !closing->is_dialled());
     note_closed_by_peer(*closing);
     input([&](Engine& engine, Now now) { engine.disconnected(now, closing->link(), reason); });
   });

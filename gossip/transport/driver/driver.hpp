@@ -120,7 +120,7 @@ class Driver final : private ConnectionOwner {
   void count(TlsFailure failure) { ++tls_failures_[static_cast<std::size_t>(failure)]; }
   void warn(Topic topic, std::string_view subject, const Words& words);
   void report_failure(const Connection& connection, const TlsProblem& problem);
-  void note_unfinished(const Connection& connection, const char* reason);
+  void note_unfinished(const Connection& connection, const char* reason, bool is_left_by_dialler = false);
   void note_closed_by_peer(const Connection& connection);
   void check_listening(const std::string& listen, const FileDescriptor& socket) const;
 
@@ -188,7 +188,7 @@ class Driver final : private ConnectionOwner {
   std::vector<char> read_buffer_ = std::vector<char>(read_buffer_bytes);
   std::vector<std::byte> open_buffer_;  // Holds decrypted bytes. Empty if links are plain.
   std::uint64_t turns_ = 0;
-  SteadyMs next_tuning_{};     // When the round trips of connections are next checked.
+  SteadyMs next_tuning_{};  // When the round trips of connections are next checked.
   SteadyMs next_descriptor_check_{};
   bool progressed_ = false;    // A peer may have acknowledged a write, so `on_progress_` must be called.
   bool found_writes_ = false;  // A writer called wake() before this iteration of the loop.

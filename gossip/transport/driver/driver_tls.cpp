@@ -116,10 +116,12 @@ void Driver::failed(Connection& connection, const TlsProblem& problem) {
 }
 
 /// Counts a connection that ends during its TLS handshake, and logs it. An accepted connection that sent
-/// nothing is not logged, because it may be a health probe.
-void Driver::note_unfinished(const Connection& connection, const char* reason) {
+/// nothing is not logged, because it may be a health probe. Nor is one that its dialler has closed, since a follower
+/// closes the connections that it does not need.
+void Driver::note_unfinished(const Connection& connection, const char* reason, bool is_left_by_dialler) {
   if (!connection.is_handshaking()) return;
-  if (!connection.is_dialled() && !connection.has_received()) return count(TlsFailure::unfinished);
+  if (is_left_by_dialler || (!connection.is_dialled() && !connection.has_received()))
+    return count(TlsFailure::unfinished);
   const Words words{"it was not finished: ", std::string_view{reason}};
   report_failure(connection, {TlsFailure::unfinished, words});
 }
