@@ -179,7 +179,8 @@ Ms Fetcher::nearest_source(crdt::KeyHash hash, Fetching& fetching, LinkId except
   const Link* const transfer = transfers_.source_of(hash);
   Ms nearest = transfer != nullptr ? distance_of(*transfer) : Ms::max();
   for (const Fetching::Attempt& attempt : fetching.attempts) {
-    if (!attempt.answered && attempt.source.link != except) nearest = std::min(nearest, attempt.source.distance);
+    if (!attempt.answered && attempt.source.link != except)
+      nearest = std::min(nearest, attempt.source.distance);
   }
   for (const Source& source : std::span{fetching.order}.subspan(fetching.next)) {
     if (fetching.find(source.link) == nullptr && source.link != except)
@@ -294,7 +295,8 @@ void Fetcher::release(Now now, const Waiter& waiter, bool found, Fetching* fetch
                    .record = std::move(record),
                    .is_unavailable = is_unavailable,
                    .is_unreachable = is_open,
- .has_passed_late = is_open && fetching != nullptr && passes_late_neighbour(now, waiter, *fetching)});
+                   .has_passed_late =
+                       is_open && fetching != nullptr && passes_late_neighbour(now, waiter, *fetching)});
 }
 
 void Fetcher::output(const FetchRequest& request, FetchEnded ended) {

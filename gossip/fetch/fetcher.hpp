@@ -164,7 +164,8 @@ class Fetcher : Component {
   [[nodiscard]] Ms nearest_source(crdt::KeyHash hash, Fetching& fetching, LinkId except = {}) const;
   void release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching);
   [[nodiscard]] Link* sole_silent_neighbour(crdt::KeyHash hash, Fetching& fetching) const;
-  [[nodiscard]] SteadyMs passes_at(Now now, const Waiter& waiter, const Fetching& fetching, Link& silent) const;
+  [[nodiscard]] SteadyMs passes_at(Now now, const Waiter& waiter, const Fetching& fetching,
+                                   Link& silent) const;
   [[nodiscard]] bool passes_late_neighbour(Now now, const Waiter& waiter, Fetching& fetching) const;
   void release_from_late(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end(Now now, crdt::KeyHash hash, bool found);

@@ -23,7 +23,8 @@ SteadyMs Fetcher::passes_at(Now now, const Waiter& waiter, const Fetching& fetch
   const bool reads = waiter.only_reads() && request.patience <= Ms::zero() && !request.is_precious &&
                      !fetching.question.has_stub();
   if (options_.copies < 2 || request.is_for_call || !(loads || reads)) return SteadyMs::max();
-  const SteadyMs late = late_at(now, silent, loads ? request.load_time : std::nullopt);
+  const SteadyMs late =
+      late_at(now, silent, options_.fetch_timeout, loads ? request.load_time : std::nullopt);
   if (now.steady < late) return late;
   const bool do_keys_move =
       may_lack_links(now) || cluster_.lifecycle.is_settling(now) ||

@@ -94,7 +94,7 @@ void Leases::request_lease(Now now, crdt::KeyHash hash, Claiming& claim) {
 /// load stays, because the next owner would grant a second one.
 bool Leases::passes_late_owner(Now now, Claiming& claim, Link* owner) {
   const bool may_pass = owner != nullptr && claim.load_time && !claim.is_held;
-  claim.look_at = may_pass ? late_at(now, *owner, claim.load_time) : SteadyMs::max();
+  claim.look_at = may_pass ? late_at(now, *owner, options_.fetch_timeout, claim.load_time) : SteadyMs::max();
   if (now.steady < claim.look_at) return false;
   ++stats_.late_neighbours_passed;
   return true;
