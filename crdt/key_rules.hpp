@@ -65,7 +65,9 @@ class KeyRules {
     return row != nullptr && row->is_kept;
   }
   /// Returns true if a false miss of the key would end a session or free a lock.
-  [[nodiscard]] bool is_precious(std::string_view key) const { return keeps(key) || of(key) == KeyRule::session; }
+  [[nodiscard]] bool is_precious(std::string_view key) const {
+    return keeps(key) || of(key) == KeyRule::session;
+  }
   /// Identifies the lists. It is 0 if they are empty.
   [[nodiscard]] std::uint64_t fingerprint() const;
 

@@ -349,7 +349,7 @@ class Siege {
         errand::Noticed{small},
         errand::Hits{{hash}},
         errand::Leave{},
- errand::Probe{}};
+        errand::Probe{}};
     return FollowerCall{request.id, request.operation, terms, errands.at(choice % 16), hlc(), hash};
   }
 

@@ -43,7 +43,7 @@ class FollowerEngine final : public Engine, Component {
   SteadyMs deadline() const override {
     if (gone()) return SteadyMs::max();
     return std::min({timers_.due(Timer::search), timers_.due(Timer::following), timers_.due(Timer::probe),
- timers_.due(Timer::second_link), outbox_.log_due()});
+                     timers_.due(Timer::second_link), outbox_.log_due()});
   }
 
   void fetch(Now now, std::span<const FetchRequest> requests) override {

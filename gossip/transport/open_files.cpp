@@ -100,7 +100,8 @@ std::size_t OpenFiles::free_at_most(int any) {
 
 bool OpenFiles::has_spare(int any) {
   rlimit limit{};
-  return ::getrlimit(RLIMIT_NOFILE, &limit) != 0 || lowest_free(any).value_or(limit.rlim_cur) < limit.rlim_cur / 2;
+  return ::getrlimit(RLIMIT_NOFILE, &limit) != 0 ||
+         lowest_free(any).value_or(limit.rlim_cur) < limit.rlim_cur / 2;
 }
 
 /// Avoids std::filesystem, whose directory iterator terminates the process if an allocation fails.

@@ -129,7 +129,8 @@ bool FollowerCopies::take(Now now, const FollowerUpdate& answer) {
       (is_superseded || meta.as_of <= unsafe() ||
        !store_.serves({meta, crdt::copy_entry(record)}, member_time(now))))
     return false;
-  if (is_superseded && !held->meta.deleted && !record.has_value && now.steady < awaits_hedged_until_) return false;
+  if (is_superseded && !held->meta.deleted && !record.has_value && now.steady < awaits_hedged_until_)
+    return false;
   // The loader begins after its grant, and a notice reports any later write.
   const bool precedes_loads = answer.outcome == crdt::Outcome::granted && answer.has_row;
   if (!is_superseded) merge(now, answer.has_row ? record : crdt::Incoming{.meta = meta}, precedes_loads);
@@ -144,7 +145,8 @@ bool FollowerCopies::is_abreast(const Stamps& watermarks) const {
         member.region == options_.region ? timing::near_heartbeat_idle : timing::remote_heartbeat_idle;
     return Silence{first.ms() - crdt::find_stamp(watermarks, origin).ms()}.misses_heartbeat(interval);
   };
-  return unsafe_up_to(applied_, watermarks).is_zero() && std::ranges::none_of(cluster_.membership.all(), trails);
+  return unsafe_up_to(applied_, watermarks).is_zero() &&
+         std::ranges::none_of(cluster_.membership.all(), trails);
 }
 
 bool FollowerCopies::take_second(Now now, crdt::KeyHash hash, const FollowerUpdate& answer,

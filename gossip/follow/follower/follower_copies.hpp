@@ -55,7 +55,8 @@ class FollowerCopies : Component {
   [[nodiscard]] Origin member() const { return member_; }
   /// Called when a `wait_applied` ends. That call also succeeds if this node's watermarks cover the write.
   void on_waited(const Stamp& write, bool is_applied) {
-    if (is_applied || write.hlc <= cluster_.watermarks.of(write.origin)) learn_stamp(applied_, write.origin, write.hlc);
+    if (is_applied || write.hlc <= cluster_.watermarks.of(write.origin))
+      learn_stamp(applied_, write.origin, write.hlc);
   }
   /// Returns true if a second member with these watermarks has the writes for which `wait_applied` has succeeded,
   /// and trails the first member by at most a heartbeat.

@@ -79,8 +79,8 @@ class Following : Component {
     /// A write is `lost` if its link ended before the answer. The member may still execute the write, so the
     /// call returns only at its deadline. A loader's result is `at_second` if the second member has granted it.
     enum class Phase : std::uint8_t { unsent, sent, confirming, lost, at_second } phase = Phase::unsent;
-    /// A hedge has `ended` if the second member's answer is no longer awaited, and has not ended the call.
-    enum class Hedge : std::uint8_t { none, asked, ended, won } hedge = Hedge::none;
+    /// A hedge has `paid_off` if it has ended the call while the first member was still late, and otherwise `ended`.
+    enum class Hedge : std::uint8_t { none, asked, ended, paid_off } hedge = Hedge::none;
     bool has_shed_value = false;  ///< The call was a set, and became an erase because too much was pending.
     bool is_retried = false;      ///< The call is a fetch whose first link has ended.
     bool is_doubted = false;      ///< The answer has no value, but the member may still have to copy it.

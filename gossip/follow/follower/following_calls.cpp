@@ -269,7 +269,8 @@ void Following::finish(Table::iterator entry, Decision decision, const crdt::Met
     if (decision.outcome != Outcome::written && loaded->result == LoadResult::Kind::value)
       ++stats_.follower_loads_not_stored;
   } else if (const Wait* const wait = std::get_if<Wait>(&call.errand)) {
-    if (wait->goal == Wait::Goal::applied) copies_.on_waited(wait->write, decision.outcome == Outcome::written);
+    if (wait->goal == Wait::Goal::applied)
+      copies_.on_waited(wait->write, decision.outcome == Outcome::written);
     outbox_.add(Confirmed{call.id, decision.outcome == Outcome::written});
   } else if (is<errand::Read>(call.errand)) {
     if (decision.entry) ++stats_.fetches_found;

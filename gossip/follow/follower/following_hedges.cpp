@@ -43,7 +43,8 @@ void Following::on_probe_tick(Now now) {
 }
 
 void Following::note_probe_answer(Now now, const FollowerUpdate& update) {
-  if (update.id == probe_id && now.steady - last_probe_at_ <= std::max(prompt_answer, 2 * member_->round_trip))
+  if (update.id == probe_id &&
+      now.steady - last_probe_at_ <= std::max(prompt_answer, 2 * member_->round_trip))
     budget_.refund();
 }
 
@@ -99,7 +100,8 @@ void Following::send_hedge(Now now, Call& call) {
   if (call.is_checked()) message.terms.timeout = std::max(message.terms.timeout, Ms{1});
   message.late_member = copies_.member();
   // The answer to a look would not tell a key that is absent from one that only the late member holds.
-  if (auto* const read = std::get_if<errand::Read>(&message.errand); read && std::exchange(read->is_look, false))
+  if (auto* const read = std::get_if<errand::Read>(&message.errand);
+      read && std::exchange(read->is_look, false))
     message.terms = {.timeout = Ms::zero(), .reach = Reach::region, .confirms = true};
   call.hedge = Call::Hedge::asked;
   ++stats_.hedges;
@@ -130,12 +132,13 @@ void Following::on_hedge_answer(Now now, Table::iterator entry, const FollowerUp
   if (!is_current && !(is_usable && is_load && answer.outcome != Outcome::kept)) return end_hedge(call);
   const crdt::Incoming record = is_current ? answer.record.value_or(crdt::Incoming{}) : crdt::Incoming{};
   answer.outcome == Outcome::granted ? second_.add_grant(call.id, hash) : end_hedge(call);
-  call.hedge = Call::Hedge::won;
+  call.hedge = is_calm() ? Call::Hedge::ended : Call::Hedge::paid_off;
   ++stats_.hedges_won;
   if (is_load && call.phase == Call::Phase::sent)
     outbox_.send(member_->link, withdrawal(call.id, call.operation.view().key));
   call.is_doubted = !record.has_value && !record.meta.deleted && copies_.doubts_misses(now, options_.region);
-  finish(entry, {.outcome = answer.outcome, .entry = record.has_value ? crdt::copy_entry(record) : crdt::BlockRef{}},
+  finish(entry,
+         {.outcome = answer.outcome, .entry = record.has_value ? crdt::copy_entry(record) : crdt::BlockRef{}},
          record.meta);
 }
 

@@ -121,7 +121,8 @@ std::optional<Contact> MemberSearch::on_tick(Now now) {
   if (Attempt* const best = best_held()) {
     const Dials::Targets better = ranked_above(*best);
     const SteadyMs held_until = best->since + timing::address_wait;
-    if (best->hello->region != options_.region || now.steady >= held_until || dials_.have_had_time(now, better))
+    if (best->hello->region != options_.region || now.steady >= held_until ||
+        dials_.have_had_time(now, better))
       return choose(now, *best);
     dials_.pursue(now, better, wait_for(false));
     // The lookup of a better target may have been hopeless from the start.

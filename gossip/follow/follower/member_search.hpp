@@ -76,8 +76,8 @@ class MemberSearch : Component {
   Fallback fallback_;
   Dials dials_;
   SearchFailures failures_;
-  std::vector<std::string> members_;  // Has the addresses of the region's serving members, best first.
-  std::vector<std::string> lost_;     // The names of the member that was lost just before this round.
+  std::vector<std::string> members_;   // Has the addresses of the region's serving members, best first.
+  std::vector<std::string> lost_;      // The names of the member that was lost just before this round.
   std::optional<std::string> abroad_;  // The target in another region that this round is trying.
   std::optional<Contact> present_;
   SteadyMs resumes_at_{};  // The search pauses until this time.

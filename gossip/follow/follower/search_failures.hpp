@@ -14,7 +14,8 @@ class SearchFailures {
   /// A refusal points to a wrong setting, so it is named first, and another address of its target does not hide it.
   void add(const std::string& target, const Words& reason, bool is_refusal = false) {
     const auto earlier = std::ranges::find(named_, target, &Failure::target);
-    if (earlier != named_.end() && earlier->is_refusal && !is_refusal && refusal_rounds_ == this_round) return;
+    if (earlier != named_.end() && earlier->is_refusal && !is_refusal && refusal_rounds_ == this_round)
+      return;
     if (earlier != named_.end()) named_.erase(earlier);
     if (named_.size() == named_max) named_.pop_back();
     named_.insert(is_refusal ? named_.begin() : named_.end(), Failure{target, reason, is_refusal});

@@ -73,7 +73,7 @@ class SecondLink : Component {
   SteadyMs open_at_{};
   std::string looked_up_;         // The candidate whose lookup the next dial awaits.
   std::vector<Address> untried_;  // The other addresses of the dialled candidate.
-  unsigned failures_ = 0;         // Since the last link that was attached. Each moves on to the next candidate.
+  unsigned failures_ = 0;  // Since the last link that was attached. Each moves on to the next candidate.
 };
 
 }  // namespace geolru::gossip

@@ -52,7 +52,9 @@ class WriteList : Component {
   void on_link_lost(Now now);
 
   /// Returns true if a listed write may change the key.
-  [[nodiscard]] bool may_change(crdt::KeyHash hash) const { return group_rows_ != 0 || by_hash_.contains(hash); }
+  [[nodiscard]] bool may_change(crdt::KeyHash hash) const {
+    return group_rows_ != 0 || by_hash_.contains(hash);
+  }
   [[nodiscard]] std::size_t size() const { return rows_.size(); }
   void add_to(Health& health, Now now) const;
 

@@ -79,7 +79,8 @@ std::size_t FollowerLinks::close_second_links(Now now, std::size_t most) {
 
 void FollowerLinks::shed_second_links(Now now) {
   constexpr std::size_t few = 64;
-  const auto seconds = std::ranges::count_if(followers_, [](const auto& each) { return each.second.is_second; });
+  const auto seconds =
+      std::ranges::count_if(followers_, [](const auto& each) { return each.second.is_second; });
   refuses_seconds_until_ = now.steady + seconds_refused_for;
   if (close_second_links(now, std::max(static_cast<std::size_t>(seconds) / 2, few)) == 0) return;
   outbox_.log(now, Severity::warning, Topic::turned_away, "second links",
@@ -292,7 +293,8 @@ void FollowerLinks::list_members(Now now) {
 
 /// Returns the watermarks that have risen since the follower was last sent any.
 Stamps FollowerLinks::take_watermarks(Follower& follower) const {
-  return cluster_.watermarks.since(std::exchange(follower.watermarks_revision, cluster_.watermarks.revision()));
+  return cluster_.watermarks.since(
+      std::exchange(follower.watermarks_revision, cluster_.watermarks.revision()));
 }
 
 void FollowerLinks::send_heartbeat(Now now, Follower& follower, FollowerUpdate update) {
@@ -403,8 +405,9 @@ void FollowerLinks::settle_barrier(Now now) {
 }
 
 std::size_t FollowerLinks::attached() const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(followers_, [](const auto& each) { return each.second.phase == Phase::attached && !each.second.is_second; }));
+  return static_cast<std::size_t>(std::ranges::count_if(followers_, [](const auto& each) {
+    return each.second.phase == Phase::attached && !each.second.is_second;
+  }));
 }
 
 void FollowerLinks::add_to(Health& health, Now now) const {

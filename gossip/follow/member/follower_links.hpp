@@ -36,7 +36,7 @@ class FollowerLinks : Component {
     bool is_guest = false;  ///< The follower belongs to another region, so no confirmation waits for it.
     bool is_second = false;
     std::set<CallId> hedged_loads = {};  ///< The loads on a second link that the follower has yet to end.
-    Hlc floor = {};         ///< The follower is attached once this node's clock has passed this time.
+    Hlc floor = {};  ///< The follower is attached once this node's clock has passed this time.
     /// `written` is the stamp of the follower's last write. `released` is the latest stamp that this node has
     /// reported to the follower as replicated: the neighbours have all of this node's writes up to it.
     Hlc written = {}, released = {};

@@ -99,7 +99,8 @@ void Serving::sample(Now now, const FollowerCall& call) {
 }
 
 bool Serving::has_room(const Follower& follower, const Running& call) const {
-  return std::max(follower.calls, follower.hedged_loads.size()) < calls_per_follower_max && running_.size() + grants_.size() < served_calls_max &&
+  return std::max(follower.calls, follower.hedged_loads.size()) < calls_per_follower_max &&
+         running_.size() + grants_.size() < served_calls_max &&
          running_bytes_ + call.bytes <= served_bytes_max;
 }
 

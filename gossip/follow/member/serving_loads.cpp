@@ -53,7 +53,8 @@ bool Serving::serve_claimants(Now now, Flights::iterator flight, const crdt::Out
 void Serving::claim(Now now, Flights::iterator flight) {
   for (Claimant& each : flight->second.claimants) each.may_share = true;
   flight->second.fetch.id = FetchId{number_of({}, ++last_claim_)};
-  leases_.claim(now, flight->first, static_cast<ClaimId>(flight->second.fetch.id), true, flight->second.fetch.load_time);
+  leases_.claim(now, flight->first, static_cast<ClaimId>(flight->second.fetch.id), true,
+                flight->second.fetch.load_time);
   if (leases_.awaits_owner(flight->first)) fetcher_.ask_ahead(now, flight->first);
 }
 
