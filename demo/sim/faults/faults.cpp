@@ -136,17 +136,18 @@ void keep_snapshots(Faults& f, Random& r) {
 /// Keys beside the users': of floods, of links that are short, and of the writes between clocks far apart.
 constexpr unsigned further_keys = 300;
 
-/// Gives every seed bystanders, and two seeds in five followers. The draws have a source of their own, so
+/// Gives every seed bystanders, and over half of the seeds followers. The draws have a source of their own, so
 /// `followers=0,bystanders=0` is the run of the members alone.
 void add_followers(Faults& f) {
   Random r{f.seed ^ 0xf0110e25};
   f.bystanders = 8;
-  if (!r.chance(400)) return;
+  if (!r.chance(550)) return;
   f.followers = r.pick({1u, 2u, 3u, 4u});
   f.protocol_8 = r.pick({0u, 0u, 0u, 0u, 0u, 0u, 1u});
   f.isolations = r.pick({2u, 6u, 12u});
   f.strandings = r.pick({0u, 3u, 10u});
   f.guests = r.pick({0u, 1u, f.followers, f.followers});
+  f.hiccups = r.pick({10u, 30u, 60u});
 }
 
 /// Gives most seeds with two copies zones, and one seed in six deploys that change `max_ttl`. The draws have
@@ -299,6 +300,7 @@ constexpr std::array all_knobs{
     knob<&Faults::zones>("zones"),
     knob<&Faults::isolations>("isolations"),
     knob<&Faults::strandings>("strandings"),
+    knob<&Faults::hiccups>("hiccups"),
     knob<&Faults::link_cuts>("link_cuts"),
     knob<&Faults::one_way_cuts>("one_way_cuts"),
     knob<&Faults::region_cuts>("region_cuts"),
@@ -442,6 +444,7 @@ std::string Faults::describe() const {
   add("followers with fallback regions", std::min(guests, followers));
   add("isolations/min", isolations);
   add("strandings/min", strandings);
+  add("hiccups/min", hiccups);
   add("nodes that only dial", dial_only);
   add("by name", by_name);
   add("identities", identities);

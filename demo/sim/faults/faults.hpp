@@ -97,6 +97,7 @@ struct Faults {
   unsigned strandings = 0;   ///< A member is cut off from the other members, and soon from the followers too.
   unsigned zone_losses = 0;  ///< All nodes of a zone crash at once, and then restart.
   unsigned deploys = 0;      ///< A node restarts with the next options on the way to the other `max_ttl`.
+  unsigned hiccups = 0;      ///< A member pauses for up to 400 ms, as a throttled container does.
   Ms cut_max{8'000};
   Ms down_max{5'000};
   Ms pause_max{3'000};

@@ -10,7 +10,7 @@ const std::vector<Nemesis::Kind> Nemesis::kinds{
     {"resets", &Faults::resets, Target::node, [](Nemesis& n) { n.reset_connection(); }},
     {"crashes", &Faults::crashes, Target::node, [](Nemesis& n) { n.stop(n.any_node(), false); }},
     {"leaves", &Faults::leaves, Target::node, [](Nemesis& n) { n.stop(n.any_node(), true); }},
-    {"pauses", &Faults::pauses, Target::node, [](Nemesis& n) { n.pause(n.any_node()); }},
+    {"pauses", &Faults::pauses, Target::node, [](Nemesis& n) { n.pause(n.any_node(), n.faults_.pause_max); }},
     {"slow readers", &Faults::slow_readers, Target::node, [](Nemesis& n) { n.read_slowly(n.any_node()); }},
     {"clock changes", &Faults::clock_changes, Target::node, [](Nemesis& n) { n.set_clock(n.any_node()); }},
     {"blips", &Faults::blips, Target::cluster, [](Nemesis& n) { n.step_and_back(); }},
@@ -25,6 +25,8 @@ const std::vector<Nemesis::Kind> Nemesis::kinds{
      [](Nemesis& n) { n.strand_member(); }},
     {"zone losses", &Faults::zone_losses, Target::zone, [](Nemesis& n) { n.lose_zone(); }},
     {"deploys", &Faults::deploys, Target::cluster, [](Nemesis& n) { n.deploy_to_next_node(); }},
+    {"hiccups of members", &Faults::hiccups, Target::follower_links,
+     [](Nemesis& n) { n.pause(n.any_member(), Ms{400}); }},
 };
 
 Nemesis::Nemesis(World& world, const Faults& faults, std::uint64_t seed)
@@ -64,9 +66,9 @@ void Nemesis::reset_connection() {
   world_.network().reset_one(random_.next());
 }
 
-void Nemesis::pause(NodeId node) {
+void Nemesis::pause(NodeId node, Ms most) {
   world_.happened(world_.name(node) + " pauses");
-  world_.pause(node, world_.now() + up_to(faults_.pause_max));
+  world_.pause(node, world_.now() + up_to(most));
 }
 
 void Nemesis::read_slowly(NodeId node) {

@@ -33,7 +33,7 @@ class Nemesis {
 
   void next(std::size_t kind);
   void reset_connection();
-  void pause(NodeId node);
+  void pause(NodeId node, Ms most);
   void read_slowly(NodeId node);
   void cut(bool both_ways);
   void cut_region();

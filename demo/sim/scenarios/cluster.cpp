@@ -266,6 +266,7 @@ void Cluster::loads_in_stampedes() {
 Tally Cluster::checked() const {
   return {{"writes checked in real time", writes_timed_},
           {"moves to a fallback region checked", guests_.moves()},
+          {"answers of second members checked", world_.total_stats().hedges_won},
           {"leases checked in healthy regions", leases_.checked()},
           {"lost slots checked by audits", slots_repaired_},
           {"bystanders checked on their holders", bystanders_.held()},

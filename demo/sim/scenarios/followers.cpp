@@ -41,6 +41,12 @@ std::uint64_t check_followers(std::uint64_t seed, std::ostream* out) {
   cluster.follower_users().calm_down();
   cluster.follower_users().run();
   world.pass(1s);  // The stores fill.
+  // These pauses cause hedges, but are too short for a confirmation to skip anybody.
+  for (unsigned i = 0; i < 6; ++i) {
+    const NodeId member = random.below(world.size());
+    world.pause(member, world.now() + Us{random.between(30'000, 70'000)});
+    world.pass(200ms);
+  }
   for (unsigned i = 0; i < 2; ++i) {
     const NodeId member = random.below(world.size());
     world.pass(300ms);

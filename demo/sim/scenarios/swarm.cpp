@@ -143,6 +143,8 @@ Tally tally_of(Cluster& cluster) {
   for (const auto& row : cluster.nemesis().tally()) tally.push_back(row);
   tally.emplace_back("followers", cluster.world().size_with_followers() - cluster.world().size());
   tally.emplace_back("calls on followers", cluster.follower_users().calls());
+  tally.emplace_back("hedges", e.hedges);
+  tally.emplace_back("late neighbours passed", e.late_neighbours_passed);
   tally.emplace_back("records made by repetitions", cluster.follower_writes().repetitions());
   tally.emplace_back("listed writes found on the next member", cluster.repetitions().found());
   tally.emplace_back("listed values found on the next member", cluster.repetitions().values_found());
