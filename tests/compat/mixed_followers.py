@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import signal
+import time
 
 import rig
 from command_lines import for_each_release
@@ -215,6 +216,23 @@ def add_cut(follows, serves):
             expect(all(holds(each, "untouched", "old") for each in members), "the healing has lost a key")
             follower.finish()
             expect_no_rejections(members)
+
+
+@for_each_release("follower: today's opens no second link to or beside a member of {}", WITH_FOLLOWERS)
+def _(world, release):
+    with Wire(0) as wire:
+        members = start_region(world, wire, (NEW, release))
+        followers = [follow(world, NEW, each.address, [each, each]) for each in members]
+        time.sleep(1.5)  # A second link would have opened by now.
+        counts = [each.ask("stats")["followers"] for each in members]
+        expect(counts == [1, 1], f"the members count {counts} followers")
+        for follower, member in zip(followers, members):
+            os.kill(member.process.pid, signal.SIGSTOP)
+            follower("cache.get('absent')")
+            os.kill(member.process.pid, signal.SIGCONT)
+            follower.expect("cache.stats().hedges", 0)
+            follower.finish()
+        expect_no_rejections(members)
 
 
 for each in WITH_FOLLOWERS:

@@ -9,6 +9,7 @@
 #include <new>
 #include <string>
 
+#include "gossip/transport/bounds.hpp"
 #include "gossip/transport/driver/log_thread.hpp"
 #include "gossip/transport/net/resolver.hpp"
 #include "tests/gossip/transport_nodes.hpp"
@@ -115,8 +116,9 @@ TEST_CASE("resolver: lookups that never end cost their threads, and no others", 
   Resolver resolver{[] {}};
   const SteadyMs now = steady_now();
   const auto hang = [](int i) { return "hangs" + std::to_string(i) + ".test:1"; };
-  for (int i = 0; i < 4; ++i) resolver.look_up(now, hang(i));
-  REQUIRE(eventually([] { return hanging == 4; }));
+  constexpr int at_once = transport::lookups_at_once_max;
+  for (int i = 0; i < at_once; ++i) resolver.look_up(now, hang(i));
+  REQUIRE(eventually([] { return hanging == at_once; }));
   resolver.look_up(now, "a.test:1");  // waits
   const SteadyMs later = now + Ms{60'000};
   resolver.look_up(later, "a.test:1");
@@ -126,11 +128,11 @@ TEST_CASE("resolver: lookups that never end cost their threads, and no others", 
 
   // The same name is tried once more, and then after a longer pause.
   resolver.look_up(later, hang(0));
-  CHECK(eventually([] { return hanging == 5; }));
+  CHECK(eventually([] { return hanging == at_once + 1; }));
   for (int i = 0; i < 3; ++i) resolver.look_up(later, hang(0));
   resolver.look_up(later, "b.test:1");
   CHECK(answer_of(resolver).seed == "b.test:1");
-  CHECK(hanging == 5);
+  CHECK(hanging == at_once + 1);
 }
 
 #ifndef GEOLRU_SANITIZED

@@ -62,6 +62,14 @@ inline Hlc closed_at(const Wires::Node& node, Origin origin) {
   return crdt::find_stamp(node.engine->watermarks(), origin);
 }
 
+/// Gives `node` the stub of the record that `holder` has of a key, as if it had evicted the value.
+inline void give_stub(Wires& wires, Wires::Node& node, const Wires::Node& holder, std::string_view key) {
+  const crdt::Meta meta = holder.store->peek(holder.store->hash(key)).value().meta;
+  const WallMs wall = wires.wall(node);
+  static_cast<void>(
+      node.store->apply({.meta = meta}, node.store->clock().admit(meta.stamp.hlc, wall).value(), {}, wall));
+}
+
 /// What a node said. The views point into the frame.
 inline Received decoded(const Frame& frame) {
   return std::get<Received>(

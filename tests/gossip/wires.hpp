@@ -91,6 +91,7 @@ class Wires {
   std::vector<Arrival> arrivals;
   bool resolves = true;  ///< Names resolve to what `names` says, and by default to themselves.
   std::map<std::string, std::vector<Address>> names;
+  std::set<std::string> silent_names;               ///< Lookups of these names get no answer.
   bool silent = false;                              ///< Dials to addresses of nobody get no answer.
   std::map<Address, std::vector<Node*>> balancers;  ///< Addresses that lead to each of these in turn.
   /// The source hosts of balancers that are proxies. Other balancers preserve the dialler's host.
@@ -231,6 +232,13 @@ class Wires {
       }
     }
   }
+  /// Nothing reaches the node or leaves it, until it thaws. Its connections stay open, and new ones are accepted.
+  void freeze(const Node& node, bool is_frozen = true) {
+    for (const auto& other : nodes_) {
+      stall(*other, node, is_frozen);
+      stall(node, *other, is_frozen);
+    }
+  }
   [[nodiscard]] std::size_t wires_between(const Node& a, const Node& b) const {
     return static_cast<std::size_t>(std::ranges::count_if(wires_, [&](const auto& entry) {
       const Wire& wire = entry.second;
@@ -305,7 +313,7 @@ class Wires {
 
   void on_resolve(Node& node, const Resolve& resolve) const {
     node.resolving.push_back(resolve.name);
-    if (!resolves) return;
+    if (!resolves || silent_names.contains(resolve.name)) return;
     const auto named = names.find(resolve.name);
     const auto found = named == names.end() ? std::vector<Address>{resolve.name} : named->second;
     node.engine->resolved(now(node), resolve.name, found, found.empty() ? "no such name" : "");

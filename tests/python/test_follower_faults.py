@@ -56,6 +56,20 @@ def test_the_failure_of_a_member_loses_none_of_its_followers_sets(region, fault)
         assert writer.stats().follower_writes_lost == 0
 
 
+def test_a_second_member_answers_while_the_first_is_frozen(region):
+    def reads_beside_frozen_member():
+        eventually(lambda: reader.health().member == first, "the preferred member")
+        key = f"session:{next(numbers)}"
+        eventually(lambda: reader.wait(reader.set(key, b"Ada"), neighbours=2, timeout=1), "the region")
+        with region[first].frozen():
+            assert reader.fetch(key, timeout=PATIENCE) == b"Ada"
+        return reader.stats().hedges_won
+
+    first, numbers = next(iter(region)), itertools.count()
+    with geolru.Cache(follow=True, seeds=list(region), listen=first, codec="raw") as reader:
+        eventually(reads_beside_frozen_member, "an answer of the second member", every=1.5)
+
+
 @pytest.mark.parametrize("follow", [False, True])
 def test_two_members_with_two_copies_share_their_loads(follow):
     def load(key):

@@ -8,7 +8,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("reach: sources beyond the radius are not asked", "gossip/fetch/fetcher.cpp",
      "    if (source.distance > fetching.radius) continue;\n", ""),
     ("reach: a caller does not wait for another caller's distant source", "gossip/fetch/fetcher.cpp",
-     "  if (nearest == within_region) return;", "  if (nearest >= within_region) return;"),
+     "  if (nearest == within_region) return release", "  if (nearest >= within_region) return release"),
     ("reach: a rewrite of a known key always waits", "gossip/fetch/reach_policy.cpp",
      "request.purpose == FetchRequest::Purpose::rewrite :", "false :"),
     ("reach: a much larger region is asked for keys without a trace", "gossip/fetch/sources.cpp",

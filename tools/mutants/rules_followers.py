@@ -5,6 +5,11 @@ LIST = "gossip/follow/follower/write_list.cpp"
 WRITES = "gossip/follow/follower/following_writes.cpp"
 REPEATED = "gossip/follow/member/repeated_writes.cpp"
 LINKS = "gossip/follow/member/follower_links.cpp"
+DIALS = "gossip/follow/follower/dials.cpp"
+SEARCH = "gossip/follow/follower/member_search.cpp"
+HEDGES = "gossip/follow/follower/following_hedges.cpp"
+COPIES = "gossip/follow/follower/follower_copies.cpp"
+LATE = "gossip/fetch/fetcher_late.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [
     ("followers: a write has a deadline", CALLS, "member_time(now) + left)", "member_time(now) + 60 * left)"),
@@ -63,11 +68,46 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("fallback: a failure of a lagging home restarts the wait", "gossip/follow/follower/fallback.cpp",
      "if (!region.has_answered)", "if (false)"),
     ("fallback: a partition between regions moves nobody", "gossip/follow/follower/member_search.cpp",
-     "!(contact_->is_abroad && targets().empty())", "false"),
-    ("fallback: a round between members that copy ends", "gossip/follow/follower/member_search.cpp",
-     "accept(now, serves)", "accept(now, true)"),
+     "!(is_home || may_go_abroad)", "(may_go_abroad && false)"),
+    ("fallback: a round between members that copy ends", DIALS,
+     "  dialled_.emplace(contact.address, contact.is_abroad);\n", ""),
     ("fallback: no confirmation waits for a guest", "gossip/follow/member/follower_links.cpp",
      "if (!follower->is_guest) ", ""),
     ("fallback: a guest's load waits only where that pays", "gossip/follow/follower/following_calls.cpp",
      "if (!is_miss || !is_guest())", "if (true)"),
+    ("search: dials are staggered", DIALS, "dial_stagger{50}", "dial_stagger{0}"),
+    ("search: open dials are bounded", DIALS, "attempts_max = 12", "attempts_max = 99"),
+    ("search: an answer waits for a better member", SEARCH, "now.steady >= held_until", "true"),
+    ("search: but not for long", SEARCH, "now.steady >= held_until", "false"),
+    ("search: a name keeps its last answer", "gossip/follow/follower/names.cpp",
+     "if (addresses.empty()) return;", ""),
+    ("hedges: none overtakes a pending write", HEDGES, "scan_.written.contains(hash)", "false"),
+    ("hedges: none overtakes a listed write", HEDGES, "listed_.may_change(hash)", "false"),
+    ("hedges: none overtakes a pending clear", HEDGES, "if (scan_.has_group_erase ||", "if (false ||"),
+    ("hedges: a look is sent as a read", HEDGES, "std::exchange(read->is_look, false)", "false"),
+    ("hedges: those that gain nothing have a budget", "gossip/follow/follower/hedge_budget.hpp",
+     "return calls_ > 0;", "return true;"),
+    ("hedges: an answer is not older than one that was seen", COPIES,
+     "(held && crdt::compare({.meta = held->meta}, record) > 0)", "false"),
+    ("hedges: nor is the first member's afterwards", COPIES,
+     "learn_stamp(lacked_, meta.stamp.origin, meta.stamp.hlc);", ""),
+    ("hedges: the second member has what wait_applied saw", COPIES,
+     "unsafe_up_to(applied_, watermarks).is_zero()", "true"),
+    ("hedges: the second member does not trail the first", COPIES,
+     "none_of(cluster_.membership.all(), trails)", "none_of(Membership{{}}.all(), trails)"),
+    ("hedges: a session needs a member that is in step", LINKS, "!(is_checked || is_session)",
+     "(is_checked || is_session || true)"),
+    ("hedges: an idle second link holds up no confirmation", LINKS,
+     "if (follower->is_second && follower->hedged_loads.empty()) continue;", ""),
+    ("hedges: a second link with a load gets its notices", "gossip/follow/member/serving_loads.cpp",
+     "if (follower.is_second) follower.hedged_loads.insert(call.id);", ""),
+    ("hedges: a second link yields to a first one", LINKS, "close_second_links(now, 1) != 0", "false"),
+    ("hedges: calls stay back during a long silence", "gossip/follow/follower/member_lateness.hpp",
+     "hold_after{250}", "hold_after{2'500}"),
+    ("late: a session waits for every owner", LATE, "!request.is_precious", "true"),
+    ("late: so does a key with a stub", LATE, "!fetching.question.has_stub()", "true"),
+    ("late: and any read after the loss of a neighbour", LATE, "cluster_.peers.has_lost_neighbour(now)",
+     "false"),
+    ("late: a claim that awaits a load stays", "gossip/fetch/leases_claimed.cpp",
+     "claim.load_time && !claim.is_held", "claim.load_time"),
 ]

@@ -1,0 +1,346 @@
+// tests/gossip/hedge_test.cpp – what a follower asks a second member while its own is late, and what it accepts.
+#include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// Three members and a follower. The members are named by what they are to the follower.
+struct Hedging {
+  using Node = Wires::Node;
+
+  explicit Hedging(bool has_names = false) {
+    std::vector<Node*> members;
+    for (const char* number : {"1", "2", "3"}) {
+      Setup setup{.engine = {.copies = 2, .serves_followers = true}};
+      setup.store.key_rules.add("session", crdt::KeyRule::session);
+      if (has_names) setup.engine.advertise = std::string{"cache"} + number + ":7400";
+      members.push_back(&wires.add(members.empty() ? setup : joining({members.front()}, setup)));
+      if (has_names) wires.names[setup.engine.advertise] = {"10.7.7.7:7400", members.back()->address()};
+    }
+    wires.run(5s);
+    first = members[0];
+    follower = &add_follower(*first);
+    wires.run(2s);
+    const bool is_next = wires.wires_between(*follower, *members[1]) == 1;
+    second = members[is_next ? 1 : 2];
+    third = members[is_next ? 2 : 1];
+    REQUIRE(wires.wires_between(*follower, *second) == 1);
+  }
+  Node& add_follower(const Node& member) {
+    return wires.add(
+        {.engine = {.seeds = {member.address()}, .follows = true, .preferred_member = member.address()}},
+        Wires::Listens::no);
+  }
+  Stamp write(Node& member, std::string_view key, std::string_view value) {
+    const Stamp stamp = wires.set(member, key, value);
+    wires.run(10ms);
+    return stamp;
+  }
+  /// Returns the value, "-" for a miss, or "waits" if the read has not ended in time.
+  std::string read(const std::string& key, FetchRequest request = {}, Ms within = 100ms) {
+    request.id = FetchId{++last_id};
+    request.key = key;
+    wires.fetch(*follower, key, request);
+    const auto ended = [&] { return std::ranges::find(follower->fetched, request.id, &FetchEnded::id); };
+    if (!wires.run_until([&] { return ended() != follower->fetched.end(); }, within)) return "waits";
+    return ended()->found ? std::string{ended()->record.block->value()} : "-";
+  }
+  CallId delegate(const crdt::Operation& operation, const Errand& errand) {
+    const CallId id{++last_id};
+    wires.act(*follower, [&](Engine& engine, Now at) {
+      as_follower(engine).delegate(at, {id, operation, {.timeout = 2s}}, errand);
+    });
+    return id;
+  }
+  CallId set(std::string_view key, std::string_view value) {
+    return delegate({.key = key, .value = value, .ttl = hour}, errand::Set{});
+  }
+  CallId load(std::string_view key) { return delegate({.key = key}, errand::Load{.load_time = 2ms}); }
+  void end_load(CallId load, std::string_view key, std::string_view value) {
+    delegate({.key = key, .action = crdt::Operation::Action::set, .value = value, .ttl = hour},
+             errand::Loaded{load, LoadResult::Kind::value});
+  }
+  std::optional<Outcome> outcome_of(CallId id, Ms within = 100ms) {
+    const auto ended = [&] { return std::ranges::find(follower->decisions, id, &Decision::id); };
+    if (!wires.run_until([&] { return ended() != follower->decisions.end(); }, within)) return std::nullopt;
+    return ended()->outcome;
+  }
+  template <typename Kind>
+  std::size_t sent_to(const Node& member) const {
+    return static_cast<std::size_t>(std::ranges::count_if(wires.arrivals, [&](const Wires::Arrival& each) {
+      if (each.from != follower->index || each.to != member.index) return false;
+      const Received message = decoded(each.frame);
+      const auto* const call = std::get_if<FollowerCall>(&message);
+      return call != nullptr && is<Kind>(call->errand);
+    }));
+  }
+  /// Only the follower no longer hears its member, and the reverse.
+  void mute_first(bool is_muted = true) {
+    wires.stall(*first, *follower, is_muted);
+    wires.stall(*follower, *first, is_muted);
+  }
+  Ms time_to_confirm(Node& writer, std::string_view key) {
+    const SteadyMs began = wires.steady;
+    writer.confirmed.clear();
+    REQUIRE_FALSE(wires.wait(writer, {wires.erase(writer, key)}));
+    REQUIRE(wires.run_until([&] { return !writer.confirmed.empty(); }));
+    return wires.steady - began;
+  }
+
+  Wires wires;
+  Node *first = nullptr, *second = nullptr, *third = nullptr, *follower = nullptr;
+  std::uint64_t last_id = 0;
+};
+
+TEST_CASE("hedge: the second member answers while the first pauses, and leaves no copy", "[follow]") {
+  Hedging fleet{GENERATE(false, true)};
+  fleet.write(*fleet.third, "k", "v");
+  fleet.write(*fleet.third, "session", "Ada");
+  CHECK(fleet.second->engine->gauges().followers == 0);
+  fleet.wires.freeze(*fleet.first);
+  CHECK(fleet.read("k", {}, 27ms) == "v");
+  CHECK(fleet.read("k", {.is_look = true}, 2ms) == "v");
+  CHECK(fleet.read("session", {.patience = 1s}, 2ms) == "Ada");
+  CHECK(fleet.read("absent", {}, 35ms) == "-");
+  CHECK(fleet.wires.get(*fleet.follower, "k") == "-");
+  CHECK(fleet.follower->stats().hedges_won == 4);
+  fleet.wires.freeze(*fleet.first, false);
+  fleet.wires.run(10ms);
+  CHECK(fleet.read("k") == "v");
+  CHECK(fleet.follower->stats().hedges == 4);
+  CHECK(fleet.follower->stats().links_opened == 1);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: a member that answers its probe is not late, however long a call takes",
+                 "[follow]") {
+  for (int i = 0; i < 20; ++i) CHECK(read("k") == "-");
+  CHECK(sent_to<errand::Probe>(*first) == 0);
+  wires.claim(*third, "row");
+  wires.run(10ms);
+  CHECK_FALSE(outcome_of(load("row"), 500ms));
+  CHECK(sent_to<errand::Probe>(*first) == 1);
+  CHECK(follower->stats().hedges == 0);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: a session that only the late member holds is no miss", "[follow]") {
+  wires.freeze(*first);
+  wires.set(*first, "session", "Ada");
+  const bool is_look = GENERATE(false, true);
+  if (is_look) give_stub(wires, *second, *first, "session");
+  CHECK(read("session", {.is_look = is_look}, 400ms) == "waits");
+  wires.freeze(*first, false);
+  wires.run(10ms);
+  CHECK(follower->fetched.back().found);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: no read overtakes the follower's own write", "[follow]") {
+  write(*third, "k", "old");
+  write(*third, "other", "v");
+  const bool is_answered = GENERATE(false, true), is_clear = GENERATE(false, true);
+  wires.stall(*first, *second);
+  if (!is_answered) mute_first();
+  is_clear ? delegate({}, errand::Erase{{crdt::clear_hash}}) : set("k", "new");
+  wires.run(10ms);
+  mute_first();
+  CHECK(read("k") == "waits");
+  CHECK(read("other") == (is_clear ? "waits" : "v"));
+  CHECK(follower->stats().hedges == (is_clear ? 0 : 1));
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: the second member's answer is not older than one that was seen",
+                 "[follow]") {
+  if (GENERATE(false, true)) write(*first, "k", "1");
+  wires.stall(*first, *second);
+  wires.stall(*third, *second);
+  write(*first, "k", "2");
+  CHECK(read("k") == "2");
+  write(*first, "k", "3");
+  mute_first();
+  CHECK(read("k", {.expects_confirmed = true}) == "waits");
+  CHECK(follower->stats().hedges == 1);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: nor is the first member's answer, after the second has answered",
+                 "[follow]") {
+  write(*first, "k", "1");
+  if (GENERATE(false, true)) wires.erase(*first, "k");
+  wires.run(10ms);
+  wires.freeze(*first);
+  write(*second, "k", "2");
+  CHECK(read("k") == "2");
+  mute_first(false);
+  wires.run(10ms);
+  CHECK(read("k") == "-");
+  CHECK(follower->fetched.back().is_unreachable);
+  wires.freeze(*first, false);
+  wires.run(10ms);
+  CHECK(read("k") == "2");
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: the second member must have a write for which wait_applied succeeded",
+                 "[follow]") {
+  write(*third, "k", "old");
+  wires.stall(*third, *second);
+  const Stamp token = write(*third, "k", "new");
+  const bool waits = GENERATE(true, false);
+  if (waits) {
+    wires.wait(*follower, {token, Wait::Goal::applied, {}, 1s});
+    wires.run(10ms);
+    REQUIRE(follower->confirmed.at(0).is_everywhere);
+    last_id = follower->claims;
+  }
+  mute_first();
+  CHECK(read("k") == (waits ? "waits" : "old"));
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: a session needs a second member that is in step with the other neighbours",
+                 "[follow]") {
+  for (const char* key : {"session", "k", "checked"}) write(*third, key, "old");
+  mute_first();
+  wires.stall(*third, *second);
+  CHECK(time_to_confirm(*third, "session") >= 250ms);
+  wires.run(700ms);
+  CHECK(read("session") == "waits");
+  CHECK(read("checked", {.patience = 1s}) == "waits");
+  CHECK(read("k") == "old");
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: a second member that trails the first by over a heartbeat is not believed",
+                 "[follow]") {
+  Node& writer = GENERATE(false, true) ? *first : *third;
+  write(writer, "k", "old");
+  wires.stall(*first, *second);
+  wires.stall(*third, *second);
+  write(writer, "k", "new");
+  wires.run(1'600ms);
+  mute_first();
+  CHECK(read("k") == "waits");
+  CHECK(follower->stats().hedges == 1);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: a load ends at the member that has granted it, and the other forgets it",
+                 "[follow]") {
+  wires.freeze(*first);
+  const CallId id = load("row");
+  REQUIRE(outcome_of(id) == Outcome::granted);
+  end_load(id, "row", "loaded");
+  wires.run(10ms);
+  CHECK(wires.get(*second, "row") == "loaded");
+  CHECK(outcome_of(load("row"), 2ms) == Outcome::kept);
+  wires.freeze(*first, false);
+  wires.run(10ms);
+  CHECK(sent_to<errand::Loaded>(*first) == 2);
+  CHECK(follower->stats().follower_loads_not_stored == 0);
+  wires.erase(*third, "row");
+  wires.run(10ms);
+  CHECK(outcome_of(load("row"), 10ms) == Outcome::granted);
+}
+
+TEST_CASE_METHOD(Hedging,
+                 "hedge: a second link holds up confirmations only during a load, which a write voids",
+                 "[follow]") {
+  write(*third, "k", "v");
+  mute_first();
+  CHECK(read("k") == "v");
+  wires.stall(*follower, *second);
+  CHECK(time_to_confirm(*third, "k") < 10ms);
+  wires.stall(*follower, *second, false);
+
+  const crdt::Load running = follower->store->begin_load("row", wires.wall(*follower));
+  REQUIRE(outcome_of(load("row")) == Outcome::granted);
+  CHECK(follower->store->is_current(running.begun()));
+  wires.stall(*follower, *second);
+  CHECK(time_to_confirm(*third, "row") >= 125ms);
+  CHECK_FALSE(follower->store->is_current(running.begun()));
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: after 250 ms of silence writes stay back, and keep their order",
+                 "[follow]") {
+  wires.freeze(*first);
+  const SteadyMs began = wires.steady;
+  std::vector<CallId> writes;
+  for (int i = 0; i < 14; ++i) {
+    writes.push_back(set("k", std::to_string(i)));
+    wires.run(50ms);
+  }
+  SECTION("until the member is heard") { wires.freeze(*first, false); }
+  SECTION("or is replaced, without a wait for their deadlines") {
+    REQUIRE(wires.run_until([&] { return follower->stats().links_opened == 2; }));
+    CHECK(wires.steady - began < 1'250ms);
+  }
+  for (const CallId id : writes) CHECK(outcome_of(id) == Outcome::written);
+  wires.run(10ms);
+  CHECK(wires.get(*second, "k") == "13");
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: reads go on while a member that crashed in a write is replaced",
+                 "[follow]") {
+  write(*third, "session", "Ada");
+  mute_first();
+  set("other", "v");
+  for (const Node* node : {follower, second, third}) wires.cut(*first, *node);
+  for (int i = 0; i < 30; ++i) {
+    wires.run(50ms);
+    CHECK(read("session", {.patience = 1s}, 2ms) == "Ada");
+  }
+  wires.run(2s);
+  CHECK(wires.wires_between(*follower, *second) == 1);
+  CHECK(wires.wires_between(*follower, *third) == 1);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: if all members are slow, probes and hedges add less than a tenth",
+                 "[follow]") {
+  constexpr std::size_t rounds = 300, reads = 10;
+  for (std::size_t round = 0; round < rounds; ++round) {
+    for (const Node* member : {first, second}) wires.stall(*follower, *member);
+    for (std::size_t i = 0; i < reads; ++i) read("k", {.expects_confirmed = true}, 4ms);
+    for (const Node* member : {first, second}) wires.stall(*follower, *member, false);
+    wires.run(50ms);
+  }
+  CHECK(follower->stats().hedges != 0);
+  CHECK(follower->stats().hedges + sent_to<errand::Probe>(*first) < rounds * reads / 10);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: a second link gives its place to a first link", "[follow]") {
+  second->member().lacks_descriptors(true);
+  const Node& other = add_follower(*second);
+  wires.run(100ms);
+  CHECK(other.engine->health(wires.now(other)).member == "n" + std::to_string(second->index + 1));
+  CHECK(wires.wires_between(*follower, *second) == 0);
+  wires.run(6s);
+  CHECK(wires.wires_between(*follower, *third) == 1);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: a member that has shed second links admits none for a while", "[follow]") {
+  for (Node* member : {second, third})
+    wires.act(*member, [](Engine& engine, Now at) { as_member(engine).shed_second_links(at); });
+  const std::size_t dials = follower->dialled.size();
+  wires.run(300s);
+  CHECK(wires.wires_between(*follower, *second) + wires.wires_between(*follower, *third) == 0);
+  CHECK(follower->dialled.size() - dials < 10);
+  CHECK(second->logged("ulimit"));
+  wires.run(450s);
+  CHECK(wires.wires_between(*follower, *second) + wires.wires_between(*follower, *third) == 1);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: a silent second link is replaced", "[follow]") {
+  wires.stall(*second, *follower);
+  wires.run(10s);
+  CHECK(wires.wires_between(*follower, *third) == 1);
+}
+
+TEST_CASE_METHOD(Hedging, "hedge: a member executes no write from a second link", "[follow]") {
+  Wires::Stranger& odd = wires.stranger(*third);
+  Hello hello = hello_of(wires, *third);
+  hello.follows = hello.is_second = true;
+  wires.say(odd, hello);
+  const Hlc deadline = Hlc::at(wires.wall(*third) + 1s);
+  wires.say(odd,
+            FollowerCall{CallId{1}, {.key = "k", .value = "v", .ttl = hour}, {}, errand::Set{}, deadline});
+  CHECK(odd.hung_up);
+  CHECK(wires.get(*third, "k") == "-");
+}
+
+}  // namespace
+}  // namespace geolru::gossip

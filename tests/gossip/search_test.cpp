@@ -1,0 +1,139 @@
+// tests/gossip/search_test.cpp – how long a follower takes to find its member, and how many dials that costs.
+#include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+struct Search {
+  using Node = Wires::Node;
+
+  std::vector<Node*> start(const std::string& region, std::size_t count) {
+    std::vector<Node*> members;
+    while (members.size() < count) {
+      Setup setup{.engine = {.region = region, .serves_followers = true}};
+      if (!wires.nodes().empty()) setup.engine.seeds = {wires.nodes().front()->address()};
+      members.push_back(&wires.add(setup));
+    }
+    wires.run(5s);
+    return members;
+  }
+  Node& worker(std::vector<std::string> seeds, EngineOptions options = {}) {
+    options.region = "eu";
+    options.seeds = std::move(seeds);
+    options.follows = true;
+    return wires.add({.engine = options}, Wires::Listens::no);
+  }
+  std::string member_of(const Node& node) const { return node.engine->health(wires.now(node)).member; }
+  Ms time_until(const std::function<bool()>& holds) {
+    const SteadyMs began = wires.steady;
+    REQUIRE(wires.run_until(holds));
+    return wires.steady - began;
+  }
+  Ms time_to_serve(const Node& node) {
+    return time_until([&] { return !member_of(node).empty(); });
+  }
+  static std::vector<std::string> nobody(int count) {
+    std::vector<std::string> addresses;
+    for (int i = 0; i < count; ++i) addresses.push_back("10.7.7." + std::to_string(i) + ":7400");
+    return addresses;
+  }
+
+  Wires wires;
+};
+
+TEST_CASE_METHOD(Search, "search: a silent seed costs 50 ms, and a silent name nothing", "[follow]") {
+  const Node& member = *start("eu", 1).front();
+  wires.silent = true;
+  wires.silent_names = {"one:7400", "two:7400"};
+  std::vector<std::string> seeds = nobody(6);
+  seeds.insert(seeds.end(), {"one:7400", "two:7400", member.address()});
+  const Ms took = time_to_serve(worker(seeds));
+  CHECK(took >= 300ms);
+  CHECK(took < 320ms);
+}
+
+TEST_CASE_METHOD(Search, "search: a healthy start dials one seed and the best member", "[follow]") {
+  const std::vector<Node*> eu = start("eu", 3);
+  for (const Node* best : eu) {
+    const Node& node = worker({eu[0]->address(), eu[1]->address(), eu[2]->address()});
+    CHECK(time_to_serve(node) < 15ms);
+    CHECK(node.dialled.size() == (member_of(node) == "n1" ? 1 : 2));
+    const Node& picky = worker({eu[0]->address()}, {.preferred_member = best->address()});
+    CHECK(time_to_serve(picky) < 10ms);
+    CHECK(picky.dialled == std::vector{best->address()});
+  }
+}
+
+TEST_CASE_METHOD(Search, "search: a worse member's answer waits for a better one, for up to 0.5 s",
+                 "[follow]") {
+  const std::vector<Node*> eu = start("eu", 2);
+  const Node& node = worker({eu[0]->address()}, {.preferred_member = eu[1]->address()});
+  wires.stall(*eu[1], node);
+  wires.run(400ms);
+  CHECK(member_of(node).empty());
+  const bool answers = GENERATE(true, false);
+  if (answers) wires.stall(*eu[1], node, false);
+  CHECK(time_to_serve(node) < (answers ? 10ms : 110ms));
+  CHECK(member_of(node) == (answers ? "n2" : "n1"));
+  CHECK(node.dialled.size() == 2);
+}
+
+TEST_CASE_METHOD(Search, "search: a better member's silent name holds an answer for 0.5 s", "[follow]") {
+  const Node& member = *start("eu", 1).front();
+  wires.silent_names = {"best:7400"};
+  CHECK(time_to_serve(worker({member.address()}, {.preferred_member = "best:7400"})) < 520ms);
+}
+
+TEST_CASE_METHOD(Search, "search: a name keeps its addresses while DNS fails", "[follow]") {
+  const Node& member =
+      wires.add({.engine = {.region = "eu", .advertise = "cache:7400", .serves_followers = true}});
+  wires.names["cache:7400"] = {member.address()};
+  const Node& node = worker({"cache:7400"});
+  time_to_serve(node);
+  wires.names["cache:7400"] = {};
+  wires.resolves = GENERATE(true, false);
+  wires.snap(node, member);
+  CHECK(time_until([&] { return node.stats().links_opened == 2; }) < 50ms);
+}
+
+TEST_CASE_METHOD(Search, "search: another region waits until every address at home has had 0.5 s",
+                 "[follow]") {
+  const Node& host = *start("us", 1).front();
+  wires.silent = true;
+  std::vector<std::string> seeds = nobody(20);
+  seeds.insert(seeds.begin(), host.address());
+  const Node& node = worker(seeds, {.fallback_regions = {"us"}});
+  const Ms took = time_to_serve(node);
+  CHECK(took >= 19 * 50ms + 500ms);
+  CHECK(took < 1'500ms);
+  CHECK(node.dialled.size() == 22);
+  CHECK(node.engine->health(wires.now(node)).problems.at(0).code == "fallback_region");
+}
+
+TEST_CASE_METHOD(Search, "search: silent names share one deadline, and later rounds do not wait",
+                 "[follow]") {
+  const std::vector<Node*> us = start("us", 2);
+  wires.silent_names = {"a:7400", "b:7400", "c:7400"};
+  const Node& node = worker({"a:7400", "b:7400", "c:7400", us[0]->address()}, {.fallback_regions = {"us"}});
+  CHECK(time_to_serve(node) < 5'050ms);
+  for (const Node* member : us) wires.snap(node, *member);
+  CHECK(time_until([&] { return node.stats().links_opened == 2; }) < 100ms);
+}
+
+TEST_CASE_METHOD(Search, "search: at most twelve dials are open, however long they may take", "[follow]") {
+  const Node& member = *start("eu", 1).front();
+  std::vector<std::string> seeds = nobody(30);
+  for (const std::string& seed : seeds) wires.balancers[seed] = {wires.nodes().front().get()};
+  const Node& node = worker(seeds);
+  wires.stall(member, node);
+  std::size_t most = 0;
+  for (int i = 0; i < 1'000; ++i) {
+    wires.run(10ms);
+    most = std::max(most, wires.wires_between(node, member));
+  }
+  CHECK(most == 12);
+}
+
+}  // namespace
+}  // namespace geolru::gossip
