@@ -137,7 +137,7 @@ TEST_CASE("usage: a member counts its followers' calls, but not their hits", "[l
   const Usage served = member.usage();
   const Usage::Kind tokens = kind_called(served, "token");
   CHECK((tokens.reads_per_second > 0 && tokens.writes_per_second > 0 && tokens.hit_ratio == 0));
-  CHECK(served.hot_keys.at(0).key.starts_with('#'));
+  CHECK(served.hot_keys.at(0).key == "unwritten:1");
   CHECK(follower.usage().hot_keys.at(0).key == "near:1");
 }
 

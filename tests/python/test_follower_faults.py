@@ -3,6 +3,7 @@ import contextlib
 import itertools
 import sys
 import threading
+import time
 
 import pytest
 
@@ -59,6 +60,7 @@ def test_the_failure_of_a_member_loses_none_of_its_followers_sets(region, fault)
 def test_a_second_member_answers_while_the_first_is_frozen(region):
     def reads_beside_frozen_member():
         eventually(lambda: reader.health().member == first, "the preferred member")
+        time.sleep(1.5)  # The second link opens meanwhile, or else in a later attempt.
         key = f"session:{next(numbers)}"
         eventually(lambda: reader.wait(reader.set(key, b"Ada"), neighbours=2, timeout=1), "the region")
         with region[first].frozen():
@@ -67,7 +69,7 @@ def test_a_second_member_answers_while_the_first_is_frozen(region):
 
     first, numbers = next(iter(region)), itertools.count()
     with geolru.Cache(follow=True, seeds=list(region), listen=first, codec="raw") as reader:
-        eventually(reads_beside_frozen_member, "an answer of the second member", every=1.5)
+        eventually(reads_beside_frozen_member, "an answer of the second member")
 
 
 @pytest.mark.parametrize("follow", [False, True])
