@@ -289,6 +289,17 @@ TEST_CASE_METHOD(Hedging, "hedge: reads go on while a member that crashed in a w
   CHECK(wires.wires_between(*follower, *third) == 1);
 }
 
+TEST_CASE_METHOD(Hedging, "hedge: reads go on for as long as no new link succeeds", "[follow]") {
+  write(*third, "k", "v");
+  for (const Node* member : {second, third}) wires.balancers[member->address()] = {first};
+  wires.cut(*follower, *first);
+  wires.run(5s);
+  CHECK_FALSE(follower->engine->is_ready(wires.now(*follower)));
+  CHECK(read("k", {}, 2ms) == "v");
+  wires.stall(*second, *follower);
+  CHECK(read("k", {}, 101ms) == "-");
+}
+
 TEST_CASE_METHOD(Hedging, "hedge: if all members are slow, probes and hedges add less than a tenth",
                  "[follow]") {
   constexpr std::size_t rounds = 300, reads = 10;

@@ -12,6 +12,8 @@ constexpr std::uint64_t fetch_bit = std::uint64_t{1} << 62;
 /// Maximum total size of the pending calls. Beyond it, a new write of a value is sent as an erase of its key,
 /// and a loader's result is sent without its value. Atomic calls are sent unchanged.
 constexpr std::size_t call_bytes_max = std::size_t{128} << 20;
+/// Once calls no longer wait for a first member, a hedged one still waits this long for the second.
+constexpr Ms hedge_wait{100};
 constexpr Ms round_trip_memory{10'000};
 
 /// Returns the outcome that an operation has if its key has no value.
@@ -177,7 +179,8 @@ void Following::review_calls(Now now) {
     if (call.phase == Call::Phase::unsent) {
       if (call.is_plain_write()) due -= sending_margin;
       if (call.terms.alone_if_unreachable || is<Wait>(call.errand)) due = call.began + call.terms.timeout;
-      if (!has_member()) due = std::min(due, patient_until_);
+      const SteadyMs hedged_until = call.hedge == Call::Hedge::asked ? call.began + hedge_wait : SteadyMs{};
+      if (!has_member()) due = std::min(due, std::max(patient_until_, hedged_until));
     }
     now.steady >= due ? give_up(now, entry) : timers_.schedule_by(Timer::following, due);
   }
