@@ -300,6 +300,16 @@ TEST_CASE_METHOD(Hedging, "hedge: reads go on for as long as no new link succeed
   CHECK(read("k", {}, 101ms) == "-");
 }
 
+TEST_CASE_METHOD(Hedging, "hedge: a failover gives the second member 0.5 s before it dials another",
+                 "[follow]") {
+  const std::size_t dials = follower->dialled.size();
+  wires.stall(*second, *follower);
+  wires.cut(*follower, *first);
+  wires.run(490ms);
+  CHECK(follower->dialled.size() == dials + 1);
+  CHECK(wires.run_until([&] { return follower->stats().links_opened == 2; }, 30ms));
+}
+
 TEST_CASE_METHOD(Hedging, "hedge: if all members are slow, probes and hedges add less than a tenth",
                  "[follow]") {
   constexpr std::size_t rounds = 300, reads = 10;

@@ -19,9 +19,10 @@ void Dials::pursue(Now now, const Targets& targets, Ms wait) {
   }
   std::optional<Contact> next = next_contact(targets);
   if (!next) return;
-  if (const Attempt* const last = find(last_dial_);
-      last != nullptr && last->stage == Stage::awaited && now.steady < last->since + dial_stagger)
-    return timers_.schedule_by(Timer::search, last->since + dial_stagger);
+  if (const Attempt* const last = find(last_dial_); last != nullptr && last->stage == Stage::awaited) {
+    const SteadyMs due = last->since + (last->target == expected_ ? timing::address_wait : dial_stagger);
+    if (now.steady < due) return timers_.schedule_by(Timer::search, due);
+  }
   if (make_room(now)) dial(now, *std::move(next), wait);
   timers_.schedule_by(Timer::search, now.steady + dial_stagger);
 }

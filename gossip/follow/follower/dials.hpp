@@ -48,6 +48,9 @@ class Dials : Component {
   /// Looks up the targets, dials the next address if its turn has come, and schedules Timer::search for the next
   /// step. The new attempt times out after `wait`.
   void pursue(Now now, const Targets& targets, Ms wait);
+  /// Names a target that is known to run, or none. The next dial waits timing::address_wait for its answer, because
+  /// a member is slow if all followers of another come at once, and further handshakes would only slow it more.
+  void expect_answer(std::string target) { expected_ = std::move(target); }
   /// Dials an address at once, even if this round has dialled it before.
   Attempt& dial(Now now, Contact contact, Ms wait);
   /// Returns true if no lookup of the targets is awaited, and each of their addresses has answered, has failed,
@@ -82,6 +85,7 @@ class Dials : Component {
   std::set<std::string> pursued_;
   std::set<Dialled> dialled_;
   LinkId last_dial_{};
+  std::string expected_;
 };
 
 }  // namespace geolru::gossip

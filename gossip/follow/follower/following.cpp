@@ -156,6 +156,7 @@ void Following::lose_member(Now now, const std::string& reason, bool is_goodbye)
     patient_until_ = now.steady + timing::member_wait;
     interrupt_repetition(now, is_goodbye);
     interrupt_calls(now, is_goodbye);
+    if (second_.takes_hedges()) search_.expect_answer(second_.target());
     scan_ = {};
     hedge(now);
     if (!is_goodbye) {

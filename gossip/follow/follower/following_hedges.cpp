@@ -173,6 +173,7 @@ bool Following::ends_load_at_second(Call& call) {
 }
 
 void Following::on_second_closed(Now now) {
+  search_.expect_answer({});
   for (auto each = calls_.begin(); each != calls_.end();) {
     const auto entry = each++;
     if (entry->second.hedge == Call::Hedge::asked) entry->second.hedge = Call::Hedge::ended;

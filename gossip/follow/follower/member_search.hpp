@@ -43,6 +43,8 @@ class MemberSearch : Component {
   void learn(Now now, const Members& members, const Hello& sender);
   /// Called when the member's link has ended. If the follower was attached, that member ranks last for a round.
   void on_member_lost(const Contact& lost, bool was_attached);
+  /// See Dials::expect_answer().
+  void expect_answer(std::string target) { dials_.expect_answer(std::move(target)); }
   /// Called when the follower has left its cluster.
   void stop() { dials_.abandon(); }
   /// Returns the addresses of the region's members, best first.

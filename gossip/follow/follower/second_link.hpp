@@ -38,6 +38,7 @@ class SecondLink : Component {
   [[nodiscard]] LinkId id() const { return link_ ? link_->id : LinkId{}; }
   [[nodiscard]] bool takes_hedges() const { return link_ && link_->is_attached && link_->is_candidate; }
   /// The remaining methods need a link.
+  [[nodiscard]] const std::string& target() const { return link_->target; }
   [[nodiscard]] const Stamps& watermarks() const { return link_->watermarks; }
   void send(const FollowerCall& call) { outbox_.send(link_->id, call); }
   /// Called when the follower has accepted this member's grant of a load.
