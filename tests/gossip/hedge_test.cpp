@@ -56,7 +56,9 @@ struct Hedging {
   CallId set(std::string_view key, std::string_view value) {
     return delegate({.key = key, .value = value, .ttl = hour}, errand::Set{});
   }
-  CallId load(std::string_view key) { return delegate({.key = key}, errand::Load{.load_time = 2ms}); }
+  CallId load(std::string_view key, errand::Load::Mode mode = errand::Load::Mode::shared) {
+    return delegate({.key = key}, errand::Load{mode, 2ms});
+  }
   void end_load(CallId load, std::string_view key, std::string_view value) {
     delegate({.key = key, .action = crdt::Operation::Action::set, .value = value, .ttl = hour},
              errand::Loaded{load, LoadResult::Kind::value});
@@ -222,7 +224,7 @@ TEST_CASE_METHOD(Hedging, "hedge: a second member that trails the first by over 
 TEST_CASE_METHOD(Hedging, "hedge: a load ends at the member that has granted it, and the other forgets it",
                  "[follow]") {
   wires.freeze(*first);
-  const CallId id = load("row");
+  const CallId id = load("row", GENERATE(errand::Load::Mode::shared, errand::Load::Mode::alone));
   REQUIRE(outcome_of(id) == Outcome::granted);
   end_load(id, "row", "loaded");
   wires.run(10ms);

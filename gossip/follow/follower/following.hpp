@@ -92,12 +92,12 @@ class Following : Component {
       return erase != nullptr ? std::span{erase->hashes} : std::span{&hash, 1};
     }
     [[nodiscard]] bool is_listed() const { return is_plain_write() || terms.is_update; }
-    /// Nobody waits for a refresh, and the write that follows a `rewrite` needs the first member anyway.
+    /// Nobody waits for a refresh, and a forced load or a `rewrite` is part of a write.
     [[nodiscard]] bool may_be_hedged() const {
       if (const auto* const read = std::get_if<errand::Read>(&errand))
         return read->purpose != FetchPurpose::rewrite;
       const auto* const load = std::get_if<errand::Load>(&errand);
-      return load != nullptr && load->mode == errand::Load::Mode::shared && operation.view().seen == 0;
+      return load != nullptr && load->mode != errand::Load::Mode::again && operation.view().seen == 0;
     }
   };
   using Table = std::map<std::uint64_t, Call>;
