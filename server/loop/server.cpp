@@ -122,12 +122,13 @@ void Server::listen(std::vector<Socket>& sockets, bool is_tcp, bool uses_tls) {
     listener.uses_tls = uses_tls;
     Stream& stream = listener.socket;
     is_tcp ? uv_tcp_init(&loop_, &stream.tcp) : uv_pipe_init(&loop_, &stream.pipe, 0);
-    stream.handle.data = &listener;
+    uv_timer_init(&loop_, &listener.retry);
+    stream.handle.data = listener.retry.data = &listener;
     const int descriptor = socket.release();
     require_uv(is_tcp ? uv_tcp_open(&stream.tcp, descriptor) : uv_pipe_open(&stream.pipe, descriptor),
                "cannot listen");
     const auto on_pending = [](uv_stream_t* from, int status) {
-      if (status == 0) return server_of(from).on_connection(*from);
+      if (status == 0) return server_of(from).on_connection(*static_cast<Listener*>(from->data));
       server_of(from).warn(std::string{"cannot accept a client: "} + uv_strerror(status));
     };
     require_uv(uv_listen(&stream.stream, SOMAXCONN, on_pending), "cannot listen");
@@ -136,25 +137,39 @@ void Server::listen(std::vector<Socket>& sockets, bool is_tcp, bool uses_tls) {
   }
 }
 
-void Server::on_connection(uv_stream_t& listener) {
-  const bool uses_tls = static_cast<const Listener*>(listener.data)->uses_tls;
-  const ClientId id = ++last_id_;
-  Connection& connection = connections_.try_emplace(id, *this, id, listener.type == UV_TCP).first->second;
-  const std::size_t clients_max = node_.settings.max_clients;
-  const bool is_crowded = connections_.size() > clients_max + closing_connections_max;
+void Server::on_connection(Listener& listener) {
   // Followers take descriptors too, so `max_clients` alone does not keep any free for links and probes.
   const bool lacks_files = free_descriptors_are_below(reserved_descriptors / 2);
+  if (lacks_files && !listener.has_waited) return await_descriptors(listener);
+  uv_stream_t& socket = listener.socket.stream;
+  const ClientId id = ++last_id_;
+  Connection& connection = connections_.try_emplace(id, *this, id, socket.type == UV_TCP).first->second;
+  const std::size_t clients_max = node_.settings.max_clients;
+  const bool is_crowded = connections_.size() > clients_max + closing_connections_max;
   if (node_.sessions.size() < clients_max && !is_crowded && !lacks_files) {
     node_.metrics.connections.add();
-    return connection.accept(listener, uses_tls ? &*tls_ : nullptr);
+    listener.has_waited = false;
+    return connection.accept(socket, listener.uses_tls ? &*tls_ : nullptr);
   }
   node_.metrics.connections_rejected.add();
   warn(lacks_files && node_.sessions.size() < clients_max
            ? "turned a client away, because few open files are left; raise the hard limit with ulimit -Hn or "
              "LimitNOFILE"
            : "turned a client away, because max_clients (" + std::to_string(clients_max) + ") are connected");
-  connection.turn_away(listener, uses_tls ? "" : "-ERR max number of clients reached\r\n");
+  connection.turn_away(socket, listener.uses_tls ? "" : "-ERR max number of clients reached\r\n");
   if (is_crowded) connection.close();
+}
+
+/// Gives the cache time to close the second links of followers, which get only spare descriptors. libuv accepts no
+/// further client until the pending one has been taken.
+void Server::await_descriptors(Listener& listener) {
+  constexpr std::uint64_t wait_ms = 300;
+  const auto on_due = [](uv_timer_t* timer) {
+    Listener& waiting = *static_cast<Listener*>(timer->data);
+    if (uv_is_closing(&waiting.socket.handle) == 0) server_of(timer).on_connection(waiting);
+  };
+  listener.has_waited = true;
+  uv_timer_start(&listener.retry, on_due, wait_ms, 0);
 }
 
 void Server::on_closed(ClientId id) {

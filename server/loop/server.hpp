@@ -88,11 +88,14 @@ class Server {
  private:
   struct Listener {
     Stream socket{};
+    uv_timer_t retry{};
     bool uses_tls = false;
+    bool has_waited = false;  // For descriptors, since the last client that was admitted.
   };
 
   void listen(std::vector<Socket>& sockets, bool is_tcp, bool uses_tls);
-  void on_connection(uv_stream_t& listener);
+  void on_connection(Listener& listener);
+  void await_descriptors(Listener& listener);
   void on_signal(int number);
   void on_tick();
   void notify(ClientId id, void (Connection::*event)());

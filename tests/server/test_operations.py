@@ -269,6 +269,28 @@ def test_clients_leave_descriptors_for_a_probe(world):
     assert "few open files are left" in server.log() and server.http("/healthz")[0] == 200
 
 
+def test_a_burst_of_clients_takes_the_descriptors_of_second_links(world):
+    def descriptors():
+        return len(os.listdir(f"/proc/{server.process.pid}/fd"))
+
+    if not (node := world.build / "demo/geolru-node").exists():
+        pytest.skip("the demo is not built")
+    program = world.program
+    server = start_with_free_descriptors(world, 400, "--listen", "127.0.0.1:0")
+    world.program = program
+    first = world.start("--listen", "127.0.0.1:0", "--seed", url_of(server).split("/")[2])
+    first.wait_for_links(1)
+    with contextlib.ExitStack() as stack:
+        before = descriptors()
+        for _ in range(20):
+            stack.enter_context(Process([node, url_of(first) + "&listen=" + url_of(first).split("/")[2]], None,
+                                        world.folder / "log", stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        eventually(lambda: descriptors() >= before + 20, "the second links")
+        clients = [server.connect() for _ in range(600 - 128 - before - 10)]
+        assert {client("PING") for client in clients} == {"PONG"}
+    assert "closes second links" in server.log()
+
+
 def test_links_leave_descriptors_for_a_probe(world):
     with reserved_port() as port, contextlib.ExitStack() as links:
         server = start_with_free_descriptors(world, 70, "--listen", f"127.0.0.1:{port}",
