@@ -132,7 +132,8 @@ class Region(contextlib.ExitStack):
         eventually(lambda: all("warm\n1" in each.cli("GEOLRU.HEALTH") for each in self.members), "the region")
         set_all(self.members[0], [f"old:{i}" for i in range(600_000)])
         time.sleep(12)  # Younger stubs are kept.
-        set_all(self.members[1], [f"{kind}:held{i}" for kind in ("row", "page", "session") for i in range(HELD)])
+        for prefix in ("row", "page", "session"):
+            set_all(self.members[1], [f"{prefix}:held{i}" for i in range(HELD)])
         for zone in ZONES:
             worker = concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn"))
             self.workers.append(self.enter_context(worker))
@@ -143,11 +144,12 @@ class Region(contextlib.ExitStack):
         """Returns the calls of each zone. `trouble` is called with the time at which the calls end."""
         eventually(lambda: self.workers[0].submit(own_member).result() == ZONES[0], "the worker's return")
         start = time.monotonic() + 3  # Second links have opened by then.
-        running_calls = [worker.submit(make_calls, kinds, rate, start, start + seconds, self.seeds.getrandbits(32))
-                         for worker in self.workers]
+        end = start + seconds
+        futures = [worker.submit(make_calls, kinds, rate, start, end, self.seeds.getrandbits(32))
+                   for worker in self.workers]
         time.sleep(3)
-        trouble(start + seconds)
-        zones = [each.result() for each in running_calls]
+        trouble(end)
+        zones = [each.result() for each in futures]
         self.wrong += sum(not call.is_right for calls in zones for call in calls)
         return zones
 
@@ -228,7 +230,8 @@ def main() -> None:
             for title, ms in (row for trouble in troubles for row in trouble(region, arguments.seconds)):
                 rows.setdefault(title, []).append(ms)
             print(f"{build}: {region.wrong} calls failed or missed a held key; load {os.getloadavg()[0]:.1f}")
-    print("| ms | " + " | ".join(map(str, arguments.builds)) + " |\n" + "| --- " * (len(arguments.builds) + 1) + "|")
+    print("| ms | " + " | ".join(map(str, arguments.builds)) + " |")
+    print("| --- " * (len(arguments.builds) + 1) + "|")
     for title, figures in rows.items():
         print(f"| {title} | " + " | ".join(f"{ms:,.0f}" for ms in figures) + " |")
 
