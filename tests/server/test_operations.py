@@ -278,13 +278,13 @@ def test_a_burst_of_clients_takes_the_descriptors_of_second_links(world):
     program = world.program
     server = start_with_free_descriptors(world, 400, "--listen", "127.0.0.1:0")
     world.program = program
-    first = world.start("--listen", "127.0.0.1:0", "--seed", url_of(server).split("/")[2])
-    first.wait_for_links(1)
-    with contextlib.ExitStack() as stack:
-        before = descriptors()
+    with reserved_port() as port, contextlib.ExitStack() as stack:
+        first = f"127.0.0.1:{port}"
+        world.start("--listen", first, "--seed", url_of(server).split("/")[2]).wait_for_links(1)
+        before, url = descriptors(), f"{url_of(server)}&listen={first}"
         for _ in range(20):
-            stack.enter_context(Process([node, url_of(first) + "&listen=" + url_of(first).split("/")[2]], None,
-                                        world.folder / "log", stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+            stack.enter_context(Process([node, url], None, world.folder / "log", stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE))
         eventually(lambda: descriptors() >= before + 20, "the second links")
         clients = [server.connect() for _ in range(600 - 128 - before - 10)]
         assert {client("PING") for client in clients} == {"PONG"}
