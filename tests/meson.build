@@ -134,6 +134,7 @@ gossip_tests = files(
   'gossip/attributes_test.cpp',
   'gossip/audit_test.cpp',
   'gossip/backlog_test.cpp',
+  'gossip/stopped_region_test.cpp',
   'gossip/max_ttl_test.cpp',
   'gossip/key_rules_test.cpp',
   'gossip/known_absent_test.cpp',

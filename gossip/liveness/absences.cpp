@@ -11,6 +11,11 @@ bool has_expired(const Absences::Awaited& peer, WallMs horizon) {
 
 }  // namespace
 
+bool is_reserve_low(crdt::EngineStore& store) {
+  const std::size_t used = store.stats().reserve_bytes, reserve = store.options().reserve_bytes;
+  return used != 0 && used >= reserve - reserve / 4;
+}
+
 void Absences::on_round(Now now, const Stalls& stalls) {
   const WallMs time = store_.clock().now(now.wall);
   note_members(now);
@@ -96,6 +101,8 @@ void Absences::note_silence(WallMs time, bool has_stalled) {
   }
   for (auto& [name, region] : regions_) {
     const bool has_left = !newest.contains(name) && (!region.since || left_at[name] >= region.heard);
+    if (!has_left) region.ended.reset();
+    if (has_left && left_at[name] != WallMs{}) region.ended = left_at[name];
     const bool is_current = !Silence{time - newest[name]}.is_suspect();
     region.heard = has_left || is_current ? newest[name] : std::max(region.heard, newest[name]);
     region.is_witnessed = is_current || (region.is_witnessed && !has_left && (region.since || !has_stalled));
@@ -135,9 +142,10 @@ void Absences::forget_neighbours(WallMs horizon) {
 
 void Absences::forget_regions(WallMs time, WallMs horizon) {
   const bool is_full = regions_.size() > limits::members_max;
-  for (auto& [name, region] : regions_)
-    region.acknowledged =
-        has_expired(region, is_full ? WallMs::max() : horizon) ? Hlc{} : region.acknowledged;
+  for (auto& [name, region] : regions_) {
+    const bool is_given_up = is_full || (region.is_stopped() && is_reserve_low(store_));
+    if (has_expired(region, is_given_up ? WallMs::max() : horizon)) region.acknowledged = Hlc{};
+  }
   // An absence is reported for a day, however short `max_ttl` is.
   std::erase_if(regions_, [&](const auto& row) {
     return row.second.acknowledged.is_zero() && (is_full || time - row.second.heard > std::chrono::days{1});
@@ -148,7 +156,9 @@ void Absences::inherit(const AbsentRegions& named) {
   for (const auto& [name, since] : named) {
     if (name == options_.region || regions_.size() >= limits::members_max) continue;
     Region& region = regions_[name];
-    if (region.is_witnessed) continue;
+    // A peer that has missed the goodbyes, or runs an older release, takes a stopped region for an absent one.
+    if (region.is_witnessed || (region.ended && since <= suspect_at(*region.ended))) continue;
+    region.ended.reset();
     if (region.acknowledged.is_zero()) region.acknowledged = Hlc::at(since);
     region.heard = std::max(region.heard, since);
     region.since = since;
@@ -160,8 +170,8 @@ void Absences::inherit(const AbsentRegions& named) {
 AbsentRegions Absences::for_digest() const {
   AbsentRegions named;
   for (const auto& [name, region] : regions_) {
-    const bool is_cut_off =
-        (region.since && region.is_witnessed) || (region.lacks_link() && !region.is_member);
+    const bool is_cut_off = (region.since && region.is_witnessed) ||
+                            (region.lacks_link() && !region.is_member && !region.is_stopped());
     if (!is_cut_off || name == options_.region || named.size() == absent_regions_max) continue;
     named[name] = std::min(region.since.value_or(WallMs::max()),
                            region.lacks_link() ? region.acknowledged.ms() : WallMs::max());
@@ -187,7 +197,9 @@ std::optional<Hlc> Absences::acknowledged(bool counts_dead) const {
     if (each.lacks_link()) least = std::min(least.value_or(safe), safe);
   };
   for (const auto& [origin, neighbour] : neighbours_) include(neighbour);
-  for (const auto& [name, region] : regions_) include(region);
+  for (const auto& [name, region] : regions_) {
+    if (counts_dead || !region.is_stopped()) include(region);
+  }
   for (const auto& [identity, neighbour] : presumed_dead_) {
     if (counts_dead) include(neighbour);
   }

@@ -3,7 +3,9 @@
 //
 // A region is *absent* while none of its other members has a recent watermark. Digests name such regions, so a node
 // that starts during a cut inherits them. Stubs are kept for these peers while they have no link:
-//   - a region, until all its members have left or restarted in another region, or its values have expired;
+//   - a region, until all its members have left or restarted in another region, or its values have expired. If they
+//     left with snapshots, the region is *stopped* once their records have expired. It may be retired or only down
+//     for maintenance, so digests do not name it, and it counts only until the reserve is low;
 //   - a neighbour, until it leaves or a newer process has its address. Once its membership record has expired and this
 //     node is linked with most of the region, it is presumed dead. It then counts only if it has a name, until that
 //     name returns or half of the reserve is used. So a returning minority does not empty the majority.
@@ -12,6 +14,9 @@
 #include "gossip/liveness/stalls.hpp"
 
 namespace geolru::gossip {
+
+/// Returns true if at least three quarters of the store's reserve are in use.
+[[nodiscard]] bool is_reserve_low(crdt::EngineStore& store);
 
 class Absences : Component {
  public:
@@ -32,6 +37,8 @@ class Absences : Component {
     std::map<Address, WallMs> starts;  ///< When the last known member at each of its addresses began.
     /// The lowest Member::version of its members, including those that have expired during the absence.
     std::optional<std::uint32_t> version;
+    std::optional<WallMs> ended;  ///< When its last member left. Unset once it is known to have run again.
+    [[nodiscard]] bool is_stopped() const { return ended && !is_member; }
   };
   using Regions = std::map<std::string, Region, std::less<>>;
 
@@ -47,7 +54,7 @@ class Absences : Component {
   /// Returns the neighbours that listen, and have kept running for some seconds without being heard directly.
   [[nodiscard]] Peers::Members unlinked_neighbours() const;
   /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
-  /// `counts_dead` includes the neighbours that may use only half of the reserve.
+  /// `counts_dead` includes the dead neighbours and stopped regions, which may use only part of the reserve.
   [[nodiscard]] std::optional<Hlc> acknowledged(bool counts_dead) const;
 
  private:

@@ -4,6 +4,8 @@
 #include <cmath>
 #include <utility>
 
+#include "gossip/liveness/absences.hpp"
+
 namespace geolru::gossip {
 namespace {
 
@@ -30,9 +32,8 @@ void ReserveWatch::on_tick(Now now, bool is_ready, bool is_peer_absent) {
   // A store that overflows forgets many stubs at once, and so falls below the threshold. The problem then
   // stays until the peer is back, because that peer will have to drop values.
   const bool has_overflowed = is_low_ && held.stubs_dropped != stubs_dropped_when_low_;
-  const bool is_filled = held.reserve_bytes != 0 && held.reserve_bytes >= reserve - reserve / 4;
   if (!is_low_) stubs_dropped_when_low_ = held.stubs_dropped;
-  const bool was_low = std::exchange(is_low_, is_peer_absent && (is_filled || has_overflowed));
+  const bool was_low = std::exchange(is_low_, is_peer_absent && (is_reserve_low(store_) || has_overflowed));
   if (is_low_ && !was_low)
     outbox_.log(now, Severity::warning, Topic::reserve_low, std::string_view{}, reserve_low);
 }

@@ -123,7 +123,7 @@ void Backlog::update_acknowledged(Now now) {
   // none of them once its links have settled, so it does without the delay then.
   const bool is_hurried = pressure.level == Level::flooded && !options_.advertise.empty() &&
                           now.steady - unsettled_at_ >= provisional_for;
-  // This limit ends without a delay, since a dead neighbour may use only half of the reserve.
+  // This limit ends without a delay, since dead neighbours and stopped regions may not fill the reserve.
   const std::optional<Hlc> by_any_absent = cluster_.absences.acknowledged(/*counts_dead=*/true);
   if (is_hurried && links_.established().empty() && !by_any_absent && !search_)
     return store_.keep_unacknowledged(nullptr);
