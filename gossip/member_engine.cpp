@@ -268,7 +268,7 @@ void MemberEngine::on_round(Now now) {
   replication_.replica.completeness().review(now, client.ever_caught_up() && !client.resync().is_running() &&
                                                       !cluster_.lifecycle.withholds() &&
                                                       cluster_.freshness.is_caught_up(now));
-  store_.set_applied_before(cluster_.freshness.applied_before(now));
+  update_applied_before(now);
   replication_.backlog.update_acknowledged(now);
   cluster_.roster.spread_news();
   cluster_.ownership.update_fullness();
@@ -289,6 +289,19 @@ void MemberEngine::on_round(Now now) {
   sessions_.settle(now);
 }
 
+/// Members that have all just started may be one side of a partition, and a silent seed is their only sign of the
+/// other side. A seed may also be wrong for ever, so that suspicion ends when the cluster is no longer young.
+void MemberEngine::update_applied_before(Now now) {
+  crdt::AppliedBefore times = cluster_.freshness.applied_before(now);
+  WallMs first_start = now.wall;
+  for (const auto& [origin, member] : cluster_.membership.all())
+    first_start = std::min(first_start, member.began);
+  if (now.wall - first_start < timing::member_lifetime &&
+      cluster_.dialer.may_hide_members(cluster_.membership))
+    times.of_all = std::min(times.of_all, first_start);
+  store_.set_applied_before(times);
+}
+
 void MemberEngine::on_gossip_round(Now now) {
   timers_.set(Timer::gossip, now.steady + options_.gossip_interval);
   const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention() - timing::rows_linger;
@@ -298,7 +311,7 @@ void MemberEngine::on_gossip_round(Now now) {
     cluster_.watermarks.note_member(origin, member.region != options_.region);
   cluster_.freshness.on_members_lost(now, cluster_.roster.forget_members(now));
   // on_round() also updates this time in the store, but on_round() does not run while the node has no links.
-  store_.set_applied_before(cluster_.freshness.applied_before(now));
+  update_applied_before(now);
   cluster_.ownership.warn_of_large_zone(now);
   distance_watch_.on_tick(now);
   if (outbox_.take_cut_value()) {

@@ -138,6 +138,7 @@ class MemberEngine final : public Engine, Component {
   void settle(Now now);
   void on_round(Now now);
   void report_reads(Now now, std::size_t slots);
+  void update_applied_before(Now now);
   void on_gossip_round(Now now);
 
   ClusterState cluster_;

@@ -133,6 +133,7 @@ gossip_tests = files(
   'gossip/address_test.cpp',
   'gossip/attributes_test.cpp',
   'gossip/audit_test.cpp',
+  'gossip/backdating_test.cpp',
   'gossip/backlog_test.cpp',
   'gossip/stopped_region_test.cpp',
   'gossip/max_ttl_test.cpp',

@@ -231,6 +231,16 @@ bool Dialer::are_seeds_silent() const {
   return clearest == Reply::silence;
 }
 
+bool Dialer::may_hide_members(const Membership& members) const {
+  const auto is_known = [&](const std::string& address) {
+    return std::ranges::any_of(
+        members.all(), [&](const auto& row) { return row.second.address == address && !row.second.left; });
+  };
+  return dns_.has_unresolved_seed() || std::ranges::any_of(targets_, [&](const auto& row) {
+           return !row.second.seed.empty() && row.second.reply == Reply::silence && !is_known(row.first);
+         });
+}
+
 std::string Dialer::seed_of(LinkId link) const {
   const auto it = dialled_.find(link);
   return it == dialled_.end() ? std::string{} : targets_.at(it->second).seed;

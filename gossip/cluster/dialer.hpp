@@ -66,6 +66,8 @@ class Dialer {
   }
   /// Returns true if some seed is silent, and no seed's port is closed.
   [[nodiscard]] bool are_seeds_silent() const;
+  /// Returns true if a seed has never resolved, or is silent at an address that no running member has.
+  [[nodiscard]] bool may_hide_members(const Membership& members) const;
   /// Returns the seed for which the link was dialled, or an empty string.
   [[nodiscard]] std::string seed_of(LinkId link) const;
   /// Returns a seed that has resolved to the member's address or has led to the member, or an empty string.

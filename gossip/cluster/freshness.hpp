@@ -27,6 +27,7 @@ class Freshness : Component {
   [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now) const;
   /// Returns the oldest watermarks of the other members. Ignores a member that has left or was replaced, and
   /// a member whose watermark is at least timing::member_lifetime behind the newest one in its region.
+  /// An inherited absence counts like a watermark at its beginning.
   [[nodiscard]] crdt::AppliedBefore applied_before(Now now) const;
   /// See Engine::has_applied().
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
