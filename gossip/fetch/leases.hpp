@@ -85,6 +85,7 @@ class Leases : Component {
     crdt::Version refused;       // The last version that was offered and could not be stored here.
     bool was_forwarded = false;  // True if `owner` only relayed `refused`, so it may offer it again.
     SteadyMs timeout_at{};       // When the next owner is tried, unless `owner` answers first.
+    bool seemed_silent = false;  // `timeout_at` has passed once since `owner` was asked or last answered.
     LoaderTime load_time;        // Until a loader has been timed, a late owner is awaited until `timeout_at`.
     SteadyMs look_at{};          // When to check whether the owner that has not answered is late.
     ClaimId holder{};            // The claim that runs the loader while this node holds the lease.
@@ -95,6 +96,7 @@ class Leases : Component {
     Ticket last_before_grant = every_ticket;
 
     [[nodiscard]] bool has_lease() const { return phase == Phase::holding || phase == Phase::grantor_lost; }
+    void await_owner(SteadyMs until);
     [[nodiscard]] SteadyMs due() const;
   };
 

@@ -79,7 +79,7 @@ void Leases::request_lease(Now now, crdt::KeyHash hash, Claiming& claim) {
       request.ticket = claim.waiters.back().ticket;
       request.round_ticket = claim.round_ticket;
     }
-    claim.timeout_at = now.steady + options_.fetch_timeout;
+    claim.await_owner(now.steady + options_.fetch_timeout);
     timers_.schedule_by(Timer::claims, claim.due());
     if (link == nullptr)
       return take_request(now, hash,
@@ -163,8 +163,8 @@ void Leases::take_answer(Now now, LinkId from, const Claim& answer) {
       report_taken(hash, claim);
       // If the owner goes silent, ask the next one after 3/4 of `fetch_timeout`. That owner waits another 1/4
       // for the lease holder to identify itself, so the total delay is one `fetch_timeout`.
-      claim.timeout_at = from == this_node ? SteadyMs::max() : now.steady + options_.fetch_timeout * 3 / 4;
-      return;
+      return claim.await_owner(from == this_node ? SteadyMs::max()
+                                                 : now.steady + options_.fetch_timeout * 3 / 4);
     case Claim::Kind::value:
       // An offer has no record if it comes from this node's own store, or if the value is large and must be
       // fetched. Either way, the callers can now look the key up.
@@ -292,6 +292,12 @@ void Leases::send_end(Now now, crdt::KeyHash hash, Link& owner, std::uint64_t le
   outbox_.send(owner, outbox_.encode_for(owner, end), !end.records.empty());
 }
 
+/// The owner must seem silent twice, because this node may have paused, and have yet to read the owner's answer.
+void Leases::Claiming::await_owner(SteadyMs until) {
+  timeout_at = until - timing::second_look;
+  seemed_silent = false;
+}
+
 SteadyMs Leases::Claiming::due() const {
   SteadyMs own = phase == Phase::holding ? lease_until : timeout_at;
   if (phase == Phase::requesting) own = std::min(own, look_at);
@@ -324,6 +330,9 @@ void Leases::on_claim_due(Now now, crdt::KeyHash hash) {
   if (claim.has_lease() ? now.steady >= claim.lease_until : claim.waiters.empty())
     return end_lease(now, hash, claim, {});
   if (claim.phase == Claiming::Phase::grantor_lost) return report_to_next_owner(now, hash, claim);
+  const bool is_overdue = now.steady >= claim.timeout_at && links_.find(claim.owner) != nullptr;
+  if (is_overdue && !std::exchange(claim.seemed_silent, true))
+    claim.timeout_at = now.steady + timing::second_look;
   const bool passes = claim.phase == Claiming::Phase::requesting && now.steady >= claim.look_at &&
                       passes_late_owner(now, claim, links_.find(claim.owner));
   if (!passes && now.steady < claim.due()) return timers_.schedule_by(Timer::claims, claim.due());

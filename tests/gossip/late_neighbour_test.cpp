@@ -90,6 +90,19 @@ TEST_CASE("late: a claim that awaits a running load stays with its owner", "[fet
   CHECK(region.nodes[0]->stats().late_neighbours_passed == 0);
 }
 
+// Swarm seed 732921710: a member woke from a pause, and ran its timers before it had read the owner's reminder.
+TEST_CASE("late: a claim does not take its own node's pause for the owner's silence", "[fetch]") {
+  PausedNeighbour region;
+  region.claim(*region.nodes[1], 2ms);
+  region.claim(*region.nodes[0], 2ms);
+  region.wires.run(10ms);
+  for (int pause = 0; pause < 2; ++pause) {
+    region.wires.steady += 290ms;
+    region.wires.run(200ms);
+    CHECK(region.nodes[0]->claimed.empty());
+  }
+}
+
 TEST_CASE("late: a miss waits for a silent neighbour that may have the only copy", "[fetch]") {
   FetchRequest request{.is_precious = false};
   std::size_t copies = 2;

@@ -110,4 +110,6 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "false"),
     ("late: a claim that awaits a load stays", "gossip/fetch/leases_claimed.cpp",
      "claim.load_time && !claim.is_held", "claim.load_time"),
+    ("late: a claim looks twice for its owner's answer", "gossip/fetch/leases_claimed.cpp",
+     "!std::exchange(claim.seemed_silent, true)", "false"),
 ]
