@@ -63,6 +63,7 @@ def test_a_snapshot_survives_one_interrupted_load(saved, kills):
     server.start()
     assert not list(folder.iterdir())
     assert server.connect()("DBSIZE") == (ENTRIES if kills == 1 else 0)
+    server.stop()  # The cache logs on a thread of its own, which may run after the start.
     assert ("loading it was interrupted twice" in server.log()) == (kills == 2)
 
 
