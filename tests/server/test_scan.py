@@ -41,12 +41,15 @@ def test_keys_that_only_others_hold_are_listed_whatever_the_reach(world, region)
 
 
 def test_keys_are_listed_after_their_stubs_are_forgotten(world):
-    client, _, large = start(world, "us")
-    writer = large.connect()
+    client, small, large = start(world, "us")
+    writer, reader = large.connect(), small.connect()
 
     def is_forgotten():
         first = writer("INCRBY", "serial", 10_000)
         writer("MSET", *(word for i in range(first, first + 10_000) for word in (i, 1)))
+        # A scan leaves out a member whose answer waits behind a backlog of 2 s.
+        writer("SET", f"after:{first}", 1)
+        eventually(lambda: b"written" in reader("GEOLRU.WHY", f"after:{first}"))
         return sum(b"never seen" in why for why in client.pipeline(QUESTIONS)) > 300
     eventually(is_forgotten)
     assert scan(client, "COUNT", 1000) == PAGES
