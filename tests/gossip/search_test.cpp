@@ -93,8 +93,11 @@ TEST_CASE_METHOD(Search, "search: a name keeps its addresses while DNS fails", "
   time_to_serve(node);
   wires.names["cache:7400"] = {};
   wires.resolves = GENERATE(true, false);
-  wires.snap(node, member);
-  CHECK(time_until([&] { return node.stats().links_opened == 2; }) < 50ms);
+  for (const unsigned links : {2U, 3U}) {  // The second search begins after a lookup has failed.
+    wires.snap(node, member);
+    CHECK(time_until([&] { return node.stats().links_opened == links; }) < 50ms);
+    wires.run(30s);
+  }
 }
 
 TEST_CASE_METHOD(Search, "search: another region waits until every address at home has had 0.5 s",
