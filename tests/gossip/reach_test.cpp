@@ -9,7 +9,7 @@ namespace {
 using Node = Wires::Node;
 using Purpose = FetchRequest::Purpose;
 
-constexpr FetchRequest automatic{.reach = Reach::automatic};
+const FetchRequest automatic{.reach = Reach::automatic};
 
 FetchRequest load_of(std::optional<Ms> load_time) {
   return {.reach = Reach::automatic, .purpose = Purpose::load, .load_time = load_time};
