@@ -78,6 +78,12 @@ TEST_CASE("swarm: seeds that once showed a fault beside bystanders, zones or dep
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a write that has arrived and was safely forgotten counts as in time", "[sim][campaign]") {
+  const Outcome outcome = run(Faults::quick(798861655));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim][campaign]") {
   Faults faults = Faults::drawn(172);
   turn(faults, "zones=0,deploys=0");

@@ -220,11 +220,21 @@ void Cluster::writes_in_real_time() {
     if (!world_.up(from)) continue;
     const std::string key = "soon" + std::to_string(from);
     const Stamp made = world_.set(from, key, faults_.max_ttl);
-    world_.pass(soon);
+    const auto holds = [&](NodeId node) {
+      const auto held = world_.store(node).peek(world_.hash(key));
+      return held && held->meta.stamp.hlc >= made.hlc;
+    };
+    // A node without room for stubs may forget the write in this time, but only after it was seen to hold it.
+    std::vector<bool> has_held(world_.size());
+    for (const Us end = world_.now() + soon; world_.now() < end;) {
+      world_.pass(std::min(end - world_.now(), Us{10ms}));
+      for (const NodeId to : world_.members_up()) has_held[to] = has_held[to] || holds(to);
+    }
     ++writes_timed_;
     for (const NodeId to : world_.members_up()) {
-      const auto held = world_.store(to).peek(world_.hash(key));
-      if (!held || held->meta.stamp.hlc < made.hlc)
+      const bool has_forgotten =
+          has_held[to] && crdt::find_stamp(world_.store(to).gc_horizons(), made.origin) >= made.hlc;
+      if (!holds(to) && !has_forgotten)
         checker_.fail("Real time", to,
                       "a write of " + world_.name(from) + " is not there after " +
                           std::to_string(soon.count() / 1'000) + " ms");
