@@ -24,7 +24,7 @@ FollowerCall withdrawal(CallId load, std::string_view key) {
 
 void Following::await_answer(Now now) {
   lateness_.on_call_sent(now.steady);
-  if (!is_guest() && member_->hello->version >= protocol_version_of_second_links)
+  if (hedges_with(*member_->hello, options_))
     timers_.set(Timer::probe, lateness_.next_step_at(member_->round_trip));
 }
 
@@ -62,7 +62,7 @@ void Following::name_second_members(const Members& members) {
              member.version >= protocol_version_of_second_links;
     });
   };
-  if (!is_guest() && member_->hello->version >= protocol_version_of_second_links)
+  if (hedges_with(*member_->hello, options_))
     std::ranges::copy_if(search_.members(), std::back_inserter(candidates), takes_second_link);
   second_.set_candidates(std::move(candidates));
 }

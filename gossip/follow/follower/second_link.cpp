@@ -78,9 +78,7 @@ const FollowerUpdate* SecondLink::on_message(Now now, const Received& message) {
   const auto* const hello = std::get_if<Hello>(&message);
   if (hello != nullptr) {
     untried_.clear();
-    link_->is_greeted = hello->region == options_.region &&
-                        hello->version >= protocol_version_of_second_links &&
-                        !mismatch(*hello, options_, store_.options());
+    link_->is_greeted = hedges_with(*hello, options_) && !mismatch(*hello, options_, store_.options());
   }
   if (!link_->is_greeted || std::holds_alternative<Goodbye>(message)) {
     fail(now);

@@ -13,6 +13,11 @@
 
 namespace geolru::gossip {
 
+/// Returns true if the sender of the hello is in the follower's own region, and knows probes and second links.
+[[nodiscard]] inline bool hedges_with(const Hello& member, const EngineOptions& follower) {
+  return member.region == follower.region && member.version >= protocol_version_of_second_links;
+}
+
 class SecondLink : Component {
  public:
   /// `on_closed` is called whenever a link has ended.
