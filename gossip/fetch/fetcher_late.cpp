@@ -16,7 +16,8 @@ Link* Fetcher::sole_silent_neighbour(crdt::KeyHash hash, Fetching& fetching) con
   return links_.find(silent);
 }
 
-/// Returns the time from which the caller need not wait for the neighbour `silent`, or SteadyMs::max().
+/// Returns when the waiter's fetch may end as a miss without an answer from the neighbour `silent`. Returns
+/// SteadyMs::max() if the waiter needs that answer.
 SteadyMs Fetcher::passes_at(Now now, const Waiter& waiter, const Fetching& fetching, Link& silent) const {
   const FetchRequest& request = waiter.request;
   const bool loads = request.purpose == FetchRequest::Purpose::load && request.load_time;

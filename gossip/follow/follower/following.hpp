@@ -107,7 +107,7 @@ class Following : Component {
     Hlc deadline = {};  ///< Zero if none of the part's writes gets a new stamp.
   };
 
-  /// How far hedge() has come since the member became late or was lost.
+  /// The last call that hedge() has examined since the member became late or was lost, and the writes before it.
   struct Scan {
     std::uint64_t last_call = 0;
     std::set<crdt::KeyHash> written;

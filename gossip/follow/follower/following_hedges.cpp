@@ -149,10 +149,10 @@ void Following::end_hedge(Call& call) {
   if (is<errand::Load>(call.errand)) second_.send(withdrawal(call.id, call.operation.view().key));
 }
 
-/// Called for every call that ends.
+/// Withdraws the hedge of a call that ends, and charges the budget if the hedge has gained nothing.
 void Following::settle_hedge(Call& call) {
   end_hedge(call);
-  // A load costs its withdrawal too.
+  // A hedged load counts as two requests, because a second message withdraws it.
   if (call.hedge == Call::Hedge::ended && call.phase == Call::Phase::sent)
     budget_.spend(is<errand::Load>(call.errand) ? 2 : 1);
 }

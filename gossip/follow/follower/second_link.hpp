@@ -26,7 +26,7 @@ class SecondLink : Component {
 
   /// Called when the follower has attached to a first member.
   void on_first_attached(Now now) { open_after(now, random_delay()); }
-  /// Called with the addresses of the other members that take second links, best first.
+  /// Sets the addresses to which the link may go, best first. They must not include the first member.
   void set_candidates(std::vector<std::string> candidates);
   /// Called at Timer::second_link. The link opens, or gives way to another, only if `is_calm`.
   void on_tick(Now now, bool is_calm);

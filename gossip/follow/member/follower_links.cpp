@@ -291,7 +291,7 @@ void FollowerLinks::list_members(Now now) {
   members_.members = std::move(members);
 }
 
-/// Returns the watermarks that have risen since the follower was last sent any.
+/// Returns the watermarks that have advanced since the follower's last update, and marks them as sent.
 Stamps FollowerLinks::take_watermarks(Follower& follower) const {
   return cluster_.watermarks.since(
       std::exchange(follower.watermarks_revision, cluster_.watermarks.revision()));
