@@ -216,6 +216,7 @@ lib_tests = files(
   'lib/config_test.cpp',
   'lib/convenience_test.cpp',
   'lib/coroutine_test.cpp',
+  'lib/early_answer_test.cpp',
   'lib/eviction_test.cpp',
   'lib/expiry_test.cpp',
   'lib/fetch_test.cpp',

@@ -29,7 +29,7 @@ gossip::SteadyMs next_poll(Core& core, gossip::CallId id, gossip::SteadyMs& dead
 
 // -- Asking ------------------------------------------------------------------------------------------
 
-Poll Asking::poll(Waker& waker) {
+Poll Asking::advance(Waker& waker) {
   if (!wait_) {
     request_.operation = operation_.view();
     const WriteThrottle::Permit permit{core_.throttle, operation_.bytes()};

@@ -24,10 +24,12 @@ class Asking {
   Asking(Core& core, const gossip::CallRequest& request, gossip::Errand errand = gossip::errand::Decide{})
       : core_{core}, request_{request}, errand_{std::move(errand)}, operation_{request.operation} {}
 
-  [[nodiscard]] Poll poll(Waker& waker);
+  /// The first call sends the request, and may already see its answer. Calls after the end change nothing.
+  [[nodiscard]] Poll poll(Waker& waker) { return until_ = until_ ? advance(waker) : finished; }
   [[nodiscard]] Result result() { return std::move(decision_); }
 
  private:
+  [[nodiscard]] Poll advance(Waker& waker);
   void decide_here();
 
   Core& core_;
@@ -37,6 +39,7 @@ class Asking {
   gossip::Decision decision_;
   std::optional<Waits<gossip::CallId, gossip::Decision>::Wait> wait_;
   gossip::SteadyMs deadline_{};
+  Poll until_ = no_deadline;  // The result of the last poll.
 };
 
 /// A follower's asynchronous set or erase. It is a separate type so that AtomicJob (running.hpp) can send it

@@ -35,7 +35,7 @@ class FollowerRole final : public Role {
             (entries.size() == 1 || entries.front().second.size() > crdt::limits::whole_value_bytes_max);
         request.terms.is_followed =
             entries.size() > 1 && sets.size() + 1 < sets_at_once && bytes < bytes_at_once;
-        if (!sets.emplace_back(core_, request, gossip::errand::Set{}).poll(sleeper)) sets.pop_back();
+        static_cast<void>(sets.emplace_back(core_, request, gossip::errand::Set{}).poll(sleeper));
       }
       for (Asking& each : sets) {
         sleeper.block_on([&] { return each.poll(sleeper); });
