@@ -131,6 +131,33 @@ TEST_CASE("resync: a member whose clock is far behind copies what it may, and en
         geolru::crdt::find_stamp(x.store->gc_horizons(), x.origin()));
 }
 
+// Swarm seed 798861359: all clocks had stepped back, and only one member had followed.
+TEST_CASE("resync: a member whose clock is behind loses no values to a smaller region", "[resync]") {
+  Wires wires;
+  Setup small = forgetful(2);
+  small.engine.region = "far";
+  auto& neighbour = wires.add();
+  auto& far = wires.add(joining({&neighbour}, small));
+  neighbour.wall_offset = far.wall_offset = 13s;
+  wires.run(15s);
+  for (int i = 0; i < 10; ++i) wires.set(neighbour, "value" + std::to_string(i), "v");
+  wires.run(15s);
+  auto& behind = wires.add(joining({&neighbour, &far}));
+  wires.run(5s);
+  REQUIRE(behind.engine->gauges().clock_is_wrong);
+  REQUIRE(wires.get(behind, "value0") == "v");
+
+  wires.erase(far, "value1");
+  for (int second = 0; second < 60; ++second) {
+    wires.run(1s);
+    far.store->sweep(100'000, wires.wall(far));
+  }
+  REQUIRE_FALSE(held(far, "value0").block);
+  REQUIRE_FALSE(far.store->gc_horizons().empty());
+  CHECK(wires.get(behind, "value0") == "v");
+  CHECK(wires.get(behind, "value1") == "-");
+}
+
 TEST_CASE("resync: there is none while another peer remembers", "[resync]") {
   Wires wires;
   Setup a_while = forgetful();

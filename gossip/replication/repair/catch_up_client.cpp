@@ -4,6 +4,19 @@
 #include <utility>
 
 namespace geolru::gossip {
+namespace {
+
+/// Returns a neighbour that streams to this node, and has had all that the peer `forgetful` has forgotten.
+Link* neighbour_ahead_of(const Links& links, const Link& forgetful) {
+  for (const auto& [origin, link] : links.established()) {
+    if (link->is_near() && link->roles.peer_role() != Role::none && !link->progress.is_quarantined() &&
+        unsafe_up_to(forgetful.progress.gc_horizons(), link->progress.watermarks()).is_zero())
+      return link;
+  }
+  return nullptr;
+}
+
+}  // namespace
 
 void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
   requests_[link].is_of_joiner = link.roles.is_joining();
@@ -256,9 +269,20 @@ bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   const Ms waited = now.steady - *state.behind_since;
   // An unconfirmed peer would confirm none of its restored values, so give it time to be confirmed first.
   if (restoration_.is_unconfirmed(link) && waited < timing::behind_before_resync) return false;
-  const bool has_waited =
-      first_copy_.has_nothing_to_lose(store_.hides_replicas()) || waited >= patience_with(now, link);
-  return has_waited && link.streams.in() != Link::In::live && !link.progress.is_quarantined() &&
+  if (!first_copy_.has_nothing_to_lose(store_.hides_replicas())) {
+    if (waited < patience_with(now, link)) return false;
+    // A node with a slow clock cannot adopt watermarks, so it seems to lack whatever another region forgets.
+    // A neighbour either sends those writes in a catch-up, or has forgotten them too and causes a resync.
+    Link* const neighbour = neighbour_ahead_of(links_, link);
+    if (neighbour != nullptr && !link.is_near() && replica_.is_quarantined()) {
+      if (neighbour->streams.in() == Link::In::live && !resync_.is_running() &&
+          replica_.unsafe_up_to(neighbour->progress.gc_horizons()).is_zero())
+        request(now, *neighbour, Request::catch_up);
+      state.behind_since = now.steady;
+      return false;
+    }
+  }
+  return link.streams.in() != Link::In::live && !link.progress.is_quarantined() &&
          now.steady >= std::max(state.not_before, state.no_resync_before);
 }
 
