@@ -136,24 +136,24 @@ TEST_CASE("resync: a member whose clock is behind loses no values to a smaller r
   Wires wires;
   Setup small = forgetful(2);
   small.engine.region = "far";
+  small.store.reserve_bytes = std::size_t{1} << 20;
   auto& neighbour = wires.add();
   auto& far = wires.add(joining({&neighbour}, small));
   neighbour.wall_offset = far.wall_offset = 13s;
   wires.run(15s);
   for (int i = 0; i < 10; ++i) wires.set(neighbour, "value" + std::to_string(i), "v");
-  wires.run(15s);
-  auto& behind = wires.add(joining({&neighbour, &far}));
-  wires.run(5s);
-  REQUIRE(behind.engine->gauges().clock_is_wrong);
-  REQUIRE(wires.get(behind, "value0") == "v");
-
+  wires.run(1s);
   wires.erase(far, "value1");
-  for (int second = 0; second < 60; ++second) {
+  for (int second = 0; second < 30; ++second) {
     wires.run(1s);
     far.store->sweep(100'000, wires.wall(far));
   }
-  REQUIRE_FALSE(held(far, "value0").block);
-  REQUIRE_FALSE(far.store->gc_horizons().empty());
+  REQUIRE_FALSE(far.store->peek(far.store->hash("value0")));
+  REQUIRE(neighbour.store->gc_horizons().empty());
+
+  auto& behind = wires.add(joining({&neighbour, &far}));
+  wires.run(60s);
+  REQUIRE(behind.engine->gauges().clock_is_wrong);
   CHECK(wires.get(behind, "value0") == "v");
   CHECK(wires.get(behind, "value1") == "-");
 }
