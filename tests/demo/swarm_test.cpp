@@ -84,6 +84,12 @@ TEST_CASE("swarm: a write that has arrived and was safely forgotten counts as in
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a member that lists nobody has declined its follower", "[sim][campaign]") {
+  const Outcome outcome = run(Faults::quick(966433440));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("swarm: pinned memory does not make a member with room evict", "[sim][campaign]") {
   Faults faults = Faults::drawn(172);
   turn(faults, "zones=0,deploys=0");

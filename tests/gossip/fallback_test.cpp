@@ -80,6 +80,24 @@ TEST_CASE_METHOD(Sites, "fallback: a follower stays away from a host that hears 
   CHECK(node.stats().links_opened == 1);
 }
 
+// Swarm seed 966433440.
+TEST_CASE_METHOD(Sites, "fallback: a follower leaves out a member whose clock has outrun all its records",
+                 "[follow]") {
+  Node& lone = *start("sa", 1).front();
+  wires.run(5s);
+  lone.wall_offset = -10s;
+  wires.run(5s);
+  REQUIRE(lone.engine->gauges().clock_is_wrong);
+  lone.wall_offset = 750s;
+  wires.run(2s);
+  Wires::Stranger& asker = wires.stranger(lone);
+  Hello hello = hello_of(wires, lone);
+  hello.follows = true;
+  wires.say(asker, hello);
+  REQUIRE(std::get<Members>(decoded(asker.heard.back())).members.empty());
+  CHECK(place_after(5s, worker({"sa", "us"}, "sa")) == "us");
+}
+
 TEST_CASE_METHOD(Sites, "fallback: a dead member does not serve again when its last write arrives",
                  "[follow]") {
   const auto lists_eu = [&] {

@@ -4,13 +4,16 @@
 
 namespace geolru::sim {
 
-void GuestChecker::delivering(NodeId to, NodeId, const gossip::Received* received, const Frame&) {
-  const auto* const list = std::get_if<gossip::Members>(received);
-  if (list == nullptr || !world_.follows(to) || list->members.empty()) return;
+void GuestChecker::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
+  if (!world_.follows(to)) return;
   Search& search = searches_[to];
-  search.listed = list->members;
-  // A member lists itself last.
-  if (!search.listed.back().serves) search.declined.insert(search.listed.back().origin);
+  if (const auto* const hello = std::get_if<gossip::Hello>(received)) search.senders[from] = hello->origin;
+  const auto* const list = std::get_if<gossip::Members>(received);
+  if (list == nullptr) return;
+  if (!list->members.empty()) search.listed = list->members;
+  // A member whose clock is wrong may have no record of itself, and declines by not listing itself at all.
+  const auto own = std::ranges::find(list->members, search.senders[from], &gossip::Member::origin);
+  if (own == list->members.end() || !own->serves) search.declined.insert(search.senders[from]);
 }
 
 void GuestChecker::stepped(NodeId node) {

@@ -24,6 +24,7 @@ class GuestChecker final : public Watcher {
   struct Search {
     std::vector<gossip::Member> listed;  // The last list that the follower has received.
     std::set<Origin> declined;           // Since the follower last had a member.
+    std::map<NodeId, Origin> senders;    // The origin in each member's last hello.
     bool is_guest = false;
   };
 
