@@ -430,3 +430,27 @@ TEST_CASE("pacing: the stream keeps a quarter of the link, which stays full when
   CHECK(measured[stream] >= total / 4);
   CHECK(measured[early] >= total / 2);
 }
+
+// Swarm seed 921872788: the links between two neighbours broke before either had resent its part of a backlog.
+TEST_CASE("scan: a neighbour's catch-up holds up another region's only if its watermarks are ahead",
+          "[stream]") {
+  const bool is_ahead = GENERATE(false, true);
+  FarReader far;
+  Wires& wires = far.wires;
+  Wires::Stranger& neighbour = wires.stranger(far.writer);
+  wires.say(neighbour, hello_of(wires, far.writer, Origin{78}));
+  wires.say(neighbour, Digest{.role = Role::member});
+  const Hlc start = Hlc::at(wires.wall(far.writer));
+  wires.say(neighbour, Digest{.watermarks = {{Origin{77}, start}}, .role = Role::member, .begins = 1});
+  wires.say(neighbour, Heartbeat{.stream = 1, .complete = true, .wall = wires.wall(far.writer)});
+  wires.run(5s);
+  wires.say(neighbour, Digest{.request = Request::stopped, .role = Role::member, .requests = 1});
+  wires.run(1s);
+  const Hlc reached = is_ahead ? Hlc::at(wires.wall(far.writer)) : start;
+  wires.say(neighbour, Digest{.watermarks = {{Origin{77}, reached}}, .role = Role::member, .begins = 2});
+  wires.say(neighbour, Records{.stream = 2});
+  far.greet();
+  wires.say(*far.peer, Digest{.role = Role::ingress});
+  wires.run(500ms);
+  CHECK(takes_ask(*far.peer, Request::catch_up) != is_ahead);
+}

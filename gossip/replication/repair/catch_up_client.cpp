@@ -198,7 +198,8 @@ void CatchUpClient::request_if_due(Now now) {
       if (link.roles.peer_role() == Role::none || !is_unrequested) continue;
       if (resync_.awaits(link)) resync_.abandon();  // Other peers have delivered the missed writes.
       if (now.steady < state.not_before) continue;
-      if (!may_replay(now, link) && turns_.defers(now, link, [&] { return lacks_much(link); })) continue;
+      if (!may_replay(now, link) && turns_.defers(now, link, [&] { return gains_by_waiting(now, link); }))
+        continue;
       turns_.end_deferral(link);
       request(now, link, Request::catch_up, may_replay(now, link));
     } else if (resync_.awaits(link) && is_unrequested && !link.progress.is_quarantined() &&
@@ -316,6 +317,15 @@ bool CatchUpClient::lacks_much(const Link& link) const {
            return origin != store_.self() && origin != link.peer().origin &&
                   link.progress.watermarks().find(origin).ms() - ours.ms() > timing::lag_worth_pushing;
          });
+}
+
+/// Returns true if another catch-up may bring much of what this peer would send. That excludes neighbours which have
+/// only a part of a broken backlog. No watermark covers that part, so they repeat it on each new link, until the writer
+/// itself is asked.
+bool CatchUpClient::gains_by_waiting(Now now, const Link& link) const {
+  const auto is_ahead = [&](const Link& other) { return other.is_near() && lacks_much(other); };
+  return lacks_much(link) &&
+         (link.is_near() || turns_.awaits_other_region(now) || links_.any_established(is_ahead));
 }
 
 /// Returns true while this node lacks its first copy, and a neighbour that has joined is sending it or is about to.

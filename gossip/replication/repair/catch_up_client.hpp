@@ -115,6 +115,7 @@ class CatchUpClient : Component {
   [[nodiscard]] Ms patience_with(Now now, const Link& forgetful) const;
   [[nodiscard]] bool expects_neighbour(Now now, const Link& peer) const;
   [[nodiscard]] bool lacks_much(const Link& link) const;
+  [[nodiscard]] bool gains_by_waiting(Now now, const Link& link) const;
   [[nodiscard]] bool copies_from_neighbour(Now now, Ms within) const;
   [[nodiscard]] bool prefers_neighbour(Now now, const Link& link) const;
   void send_request(Now now, Link& link, Request what);

@@ -65,6 +65,13 @@ void CatchUpTurns::claim_until_stalled(Now now, const Link& link) {
   claim(now, link, sends_first_copy ? Silence::suspect_at(link) - now.steady : timing::catch_up_stall);
 }
 
+bool CatchUpTurns::awaits_other_region(Now now) const {
+  const Link* const source = links_.with(source_);
+  const auto is_taking = [&](const auto& row) { return now.steady < row.second.runs_until; };
+  return (now.steady < source_until_ && (source == nullptr || !source->is_near())) || invited_ != LinkId{} ||
+         std::ranges::any_of(takers_, is_taking);
+}
+
 bool CatchUpTurns::awaits_silent_source(Now now) const {
   const Link* const source = now.steady < source_until_ ? links_.with(source_) : nullptr;
   const auto could_go_on = [&](const Link& link) {

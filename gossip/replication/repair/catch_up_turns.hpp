@@ -41,6 +41,8 @@ class CatchUpTurns : Component {
   }
   /// Returns true while a neighbour takes a large catch-up from another region, or passes it on.
   [[nodiscard]] bool awaits_neighbour(Now now) const { return now.steady < taken_until_; }
+  /// Returns true unless all that holds up a catch-up is that neighbours are sending what they already have.
+  [[nodiscard]] bool awaits_other_region(Now now) const;
   /// Returns true while a neighbour that has fallen silent keeps its turn, although another peer could go on.
   [[nodiscard]] bool awaits_silent_source(Now now) const;
 
