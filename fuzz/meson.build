@@ -8,6 +8,7 @@ harnesses = [
   ['attributes', crdt_dep],
   ['engine', engine_dep],
   ['frame', wire_dep],
+  ['members', engine_dep],
   ['merge', crdt_dep],
   ['message', wire_dep],
   ['peer', engine_dep],

@@ -17,6 +17,7 @@ namespace {
 using namespace geolru;
 using namespace geolru::gossip;
 using namespace std::chrono_literals;
+using snapshot::source_of;
 
 constexpr WallMs saved_at{Ms{1'700'000'000'000}};
 constexpr Origin saver{7}, other_writer{9};
@@ -26,14 +27,6 @@ crdt::StoreOptions store_options(bool is_replicated, std::size_t entries = 0) {
   crdt::StoreOptions options{.capacity_bytes = 256 * 1024, .capacity_entries = entries, .shards = 2};
   options.replicated = is_replicated;
   return options;
-}
-
-snapshot::Source source_of(std::string_view file) {
-  return [file](char* to, std::size_t size) mutable {
-    const std::size_t copied = file.copy(to, size);
-    file.remove_prefix(copied);
-    return copied;
-  };
 }
 
 std::string save(crdt::Store& store, const SavedState& state, WallMs now) {

@@ -237,6 +237,7 @@ void MemberEngine::wake(Now now) {
   if (is_due(Timer::restoration)) r.restoration.on_tick(now);
   if (r.restoration.take_dropped()) {
     r.replica.completeness().give_up();
+    r.second_copies.cancel();
     r.handover_receiver.start_over();
   }
   if (is_due(Timer::audits)) r.auditor.resume(now);
@@ -260,6 +261,7 @@ void MemberEngine::on_round(Now now) {
   sessions_.check_timeouts(now);
   incarnation_.check_clock(now);
   replication_.replica.apply_early_watermarks(now);
+  cluster_.past.on_tick(now);
   cluster_.absences.on_round(now, cluster_.stalls);
   cluster_.inflow.on_round(now);
   cluster_.impairments.on_round(now, replication_.catch_up_client.has_been_copied());
@@ -272,6 +274,7 @@ void MemberEngine::on_round(Now now) {
   replication_.backlog.update_acknowledged(now);
   cluster_.roster.spread_news();
   cluster_.ownership.update_fullness();
+  replication_.second_copies.on_round(now);
   replication_.sender.begin_round(now, false);
   replication_.receiver.on_tick(now);
   replication_.transfers.on_tick(now);
@@ -293,6 +296,7 @@ void MemberEngine::on_round(Now now) {
 /// other side. A seed may also be wrong for ever, so that suspicion ends when the cluster is no longer young.
 void MemberEngine::update_applied_before(Now now) {
   crdt::AppliedBefore times = cluster_.freshness.applied_before(now);
+  times.of_all = std::min(times.of_all, cluster_.past.applied_before(now));
   WallMs first_start = now.wall;
   for (const auto& [origin, member] : cluster_.membership.all())
     first_start = std::min(first_start, member.began);
@@ -310,8 +314,10 @@ void MemberEngine::on_gossip_round(Now now) {
   for (const auto& [origin, member] : cluster_.membership.all())
     cluster_.watermarks.note_member(origin, member.region != options_.region);
   cluster_.freshness.on_members_lost(now, cluster_.roster.forget_members(now));
-  // on_round() also updates this time in the store, but on_round() does not run while the node has no links.
+  // on_round() also does these two, but on_round() does not run while the node has no links.
+  cluster_.past.on_tick(now);
   update_applied_before(now);
+  cluster_.region_change.on_tick(now);
   cluster_.ownership.warn_of_large_zone(now);
   distance_watch_.on_tick(now);
   if (outbox_.take_cut_value()) {

@@ -125,6 +125,8 @@ class MemberEngine final : public Engine, Component {
   /// Returns true if this node executes the key's atomic calls now.
   [[nodiscard]] bool decides(crdt::KeyHash hash) const { return deciding_.decides(hash); }
   [[nodiscard]] std::vector<LinkView> links() const;
+  /// Returns what the next run must know, even if this one crashes. If it `has_closed`, no write may follow.
+  [[nodiscard]] Remembered remember(Now now, bool has_closed) const;
   /// Returns the key's last write that this node refused as too far in the future, if it still remembers one.
   [[nodiscard]] std::optional<Refusal> refusal(crdt::KeyHash hash) const {
     return replication_.receiver.refusal_of(hash);

@@ -43,10 +43,29 @@ Health MemberEngine::health(Now now) const {
   health.joining = cluster_.lifecycle.is_joining(now);
   health.warm = sessions_.is_warm(now);
   replication_.restoration.add_to(health, now);
+  cluster_.region_change.add_to(health, now);
   deciding_.add_to(health, now);
   reserve_watch_.add_to(health);
   distance_watch_.add_to(health);
   return health;
+}
+
+Remembered MemberEngine::remember(Now now, bool has_closed) const {
+  if (const Remembered* const last = cluster_.past.undecided()) {
+    Remembered kept = *last;
+    // No later run may answer for the last one, once this run has writes that the peers may lack.
+    if (!store_.newest(store_.self()).is_zero()) kept.run.reset();
+    return kept;
+  }
+  Remembered remembered{.cluster = options_.cluster,
+                        .region = options_.region,
+                        .identity = options_.identity,
+                        .at = now.wall,
+                        .had_far_neighbour = distance_watch_.has_reported(),
+                        .move = cluster_.region_change.pending(now),
+                        .run = replication_.restoration.describe_run(now, has_closed)};
+  cluster_.absences.describe(remembered);
+  return remembered;
 }
 
 NodeStatus MemberEngine::status(Now now) const {

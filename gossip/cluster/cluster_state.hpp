@@ -6,6 +6,8 @@
 #include "gossip/cluster/impairments.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
 #include "gossip/cluster/ownership.hpp"
+#include "gossip/cluster/past.hpp"
+#include "gossip/cluster/region_change.hpp"
 #include "gossip/cluster/roster.hpp"
 #include "gossip/cluster/topology.hpp"
 #include "gossip/liveness/inflow.hpp"
@@ -18,6 +20,7 @@ struct ClusterState : private Component {
       : Component{context},
         view{its_view},
         lifecycle{context, now},
+        region_change{context, now, peers, lifecycle},
         topology{context, now, view, clock_watch} {}
 
   ClusterView& view;
@@ -28,6 +31,8 @@ struct ClusterState : private Component {
   Absences& absences = view.absences;
   Stalls stalls{context_, watermarks, membership};
   Lifecycle lifecycle;
+  Past past{context_, absences, lifecycle};
+  RegionChange region_change;
   ClockWatch clock_watch{context_};
   Impairments impairments{context_, view, dialer, clock_watch, lifecycle};
   OriginEvictor origin_evictor{context_, view};

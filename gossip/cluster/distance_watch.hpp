@@ -18,7 +18,9 @@ class DistanceWatch : Component {
     if (text && !is_logged_)
       outbox_.log(now, Severity::warning, Topic::neighbour_far, std::string_view{}, "neighbour_far: ", *text);
     is_logged_ = text.has_value();
+    has_reported_ = has_reported_ || is_logged_;
   }
+  [[nodiscard]] bool has_reported() const { return has_reported_; }
   void add_to(Health& health) const {
     if (const std::optional<Words> text = problem()) add_problem(health.problems, "neighbour_far", *text);
   }
@@ -40,7 +42,7 @@ class DistanceWatch : Component {
     return std::nullopt;
   }
 
-  bool is_logged_ = false;
+  bool is_logged_ = false, has_reported_ = false;
 };
 
 }  // namespace geolru::gossip

@@ -69,6 +69,7 @@ enum class Topic : std::uint8_t {
   unsent,       // The node closed with unacknowledged writes.
   writes_lost,  // A follower's list of writes overflowed.
   snapshot,
+  members_file,
   tls_failed,  // A peer failed to authenticate, or its bytes were altered in transit.
   tls_files,
   insecure,

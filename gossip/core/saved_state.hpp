@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "gossip/wire/message.hpp"
+#include "gossip/core/remembered.hpp"
 
 namespace geolru::gossip {
 
@@ -46,6 +46,8 @@ struct RestartOptions {
   bool serves_unconfirmed = false;  ///< Serve restored values after `connect_timeout`, confirmed or not.
   /// Set if the store was filled from a snapshot before the engine started.
   std::optional<SavedState> restored = std::nullopt;
+  /// Set if an earlier run of this member has left a usable file "members".
+  std::optional<Remembered> remembered = std::nullopt;
 };
 
 }  // namespace geolru::gossip

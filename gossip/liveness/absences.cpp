@@ -179,6 +179,27 @@ AbsentRegions Absences::for_digest() const {
   return named;
 }
 
+/// Regions and neighbours that have left are not described, so that a restart does not revive them.
+void Absences::describe(Remembered& remembered) const {
+  for (const auto& [name, region] : regions_) {
+    const bool is_awaited =
+        !region.acknowledged.is_zero() && region.heard != WallMs{} && !region.is_stopped();
+    if (!is_awaited || name == options_.region || remembered.regions.size() == Remembered::peers_max)
+      continue;
+    remembered.regions[name] =
+        std::min({region.since.value_or(region.heard), region.acknowledged.ms(), remembered.at});
+  }
+  const auto add = [&](std::uint64_t identity, const Awaited& neighbour) {
+    if (identity == 0 || identity == options_.identity ||
+        remembered.neighbours.size() == Remembered::peers_max)
+      return;
+    WallMs& in_step = remembered.neighbours[identity];
+    in_step = std::clamp(neighbour.acknowledged.ms(), in_step, remembered.at);
+  };
+  for (const auto& [origin, neighbour] : neighbours_) add(neighbour.identity, neighbour);
+  for (const auto& [identity, neighbour] : presumed_dead_) add(identity, neighbour);
+}
+
 Peers::Members Absences::unlinked_neighbours() const {
   Peers::Members members;
   for (const auto& [origin, neighbour] : neighbours_) {

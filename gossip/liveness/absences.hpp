@@ -49,6 +49,12 @@ class Absences : Component {
   /// Called with the regions that a peer's digest names as absent.
   void inherit(const AbsentRegions& named);
   [[nodiscard]] AbsentRegions for_digest() const;
+  /// Called with a neighbour of this node's last run, which had all writes up to `in_step`.
+  void presume_dead(std::uint64_t identity, WallMs in_step) {
+    presumed_dead_.emplace(identity, Awaited{.acknowledged = Hlc::at(in_step)});
+  }
+  /// Fills in the regions and neighbours that the next run must await, as of `remembered.at`.
+  void describe(Remembered& remembered) const;
   /// Returns all records, including that of this node's own region.
   [[nodiscard]] const Regions& regions() const { return regions_; }
   /// Returns the neighbours that listen, and have kept running for some seconds without being heard directly.

@@ -31,7 +31,8 @@ struct Replication : private Component {
   Transfers transfers;
   Heartbeats heartbeats{context_, cluster, digests, replica, transfers};
   EarlyChanges early_changes{context_, cluster};
-  Sender sender{context_, cluster, digests, replica, heartbeats, early_changes, restoration};
+  SecondCopies second_copies{context_, restoration};
+  Sender sender{context_, cluster, digests, replica, heartbeats, early_changes, restoration, second_copies};
   Backlog backlog;
   CatchUpClient catch_up_client{context_, digests, replica, cluster, heartbeats, restoration};
   Invitations invitations{context_, cluster, digests, catch_up_client};

@@ -39,7 +39,8 @@ bool Sessions::has_first_copy(Now now) const {
 bool Sessions::is_warm(Now now) const {
   return cluster_.lifecycle.is_warm() ||
          (cluster_.lifecycle.is_ready(now) && !replication_.handover_receiver.awaits_share(now) &&
-          cluster_.impairments.refusing_seeds(now).empty() && !replication_.restoration.delays_warmth(now));
+          cluster_.impairments.refusing_seeds(now).empty() && !replication_.restoration.delays_warmth(now) &&
+          !cluster_.region_change.delays_warmth(now));
 }
 
 void Sessions::update_roles(Now now) {

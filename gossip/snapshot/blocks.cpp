@@ -3,7 +3,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include <array>
+#include <algorithm>
 
 namespace geolru::gossip::snapshot {
 namespace {
@@ -18,9 +18,18 @@ std::uint64_t checksum_of(std::string_view payload, std::uint64_t previous) {
 
 }  // namespace
 
-BlockWriter::BlockWriter(const Sink& sink, std::uint32_t version)
-    : sink_{sink}, buffer_(block_bytes_target, '\0'), checksum_{version} {
-  sink_(std::string{magic}.append(reinterpret_cast<const char*>(&version), sizeof version));
+Source source_of(std::string_view file) {
+  return [file](char* to, std::size_t size) mutable {
+    const std::size_t copied = file.copy(to, size);
+    file.remove_prefix(copied);
+    return copied;
+  };
+}
+
+BlockWriter::BlockWriter(const Sink& sink, const Format& format)
+    : sink_{sink}, buffer_(block_bytes_target, '\0'), checksum_{format.version} {
+  sink_(std::string{format.magic}.append(reinterpret_cast<const char*>(&format.version),
+                                         sizeof format.version));
 }
 
 void BlockWriter::finish() {
@@ -37,16 +46,18 @@ void BlockWriter::write_block() {
   used_ = sizeof length;
 }
 
-BlockReader::BlockReader(const Source& source) : source_{source} {
-  std::array<char, magic.size()> begins{};
+BlockReader::BlockReader(const Source& source, const Format& format) : source_{source} {
+  std::string begins(format.magic.size(), '\0');
   read(begins.data(), begins.size());
-  if (std::string_view{begins.data(), begins.size()} != magic)
-    throw Unusable{"it is damaged or is not a snapshot: it does not begin with \"GEOLRUSN\""};
+  if (begins != format.magic)
+    throw Unusable{
+        Words{"it is damaged or is not ", format.name, ": it does not begin with ", Quoted{format.magic}}
+            .text()};
   read(reinterpret_cast<char*>(&version_), sizeof version_);
   checksum_ = version_;
-  if (version_ >= 1 && version_ <= format_version) return;
+  if (version_ >= 1 && version_ <= format.version) return;
   throw Unusable{Words{"it is damaged or from a later release: its format has version ", version_,
-                       ", and this release reads up to version ", format_version}
+                       ", and this release reads up to version ", format.version}
                      .text()};
 }
 
@@ -77,6 +88,41 @@ void BlockReader::read(char* to, std::size_t size) {
 void BlockReader::throw_damaged(const char* what) const {
   throw Unusable{
       Words{"it is damaged in the block at byte ", block_offset_, ": ", std::string_view{what}}.text()};
+}
+
+void put_name(BlockWriter& out, std::string_view name) {
+  out.put(static_cast<std::uint8_t>(name.size()));
+  out.put_bytes(name);
+}
+
+void put_time(BlockWriter& out, WallMs time) {
+  out.put(static_cast<std::uint64_t>(std::max(time.time_since_epoch(), Ms{0}).count()));
+}
+
+void put_origins(BlockWriter& out, const std::vector<Origin>& origins) {
+  out.put(static_cast<std::uint32_t>(origins.size()));
+  for (const Origin origin : origins) out.put(static_cast<std::uint64_t>(origin));
+}
+
+std::string_view take_name(BlockReader& in) { return in.take_bytes(in.take<std::uint8_t>()); }
+
+WallMs take_time(BlockReader& in) {
+  const auto ms = in.take<std::uint64_t>();
+  in.require(ms >> 48 == 0, "a time is out of range");
+  return WallMs{Ms{static_cast<Ms::rep>(ms)}};
+}
+
+Origin take_origin(BlockReader& in) {
+  const Origin origin{in.take<std::uint64_t>()};
+  in.require(origin != Origin::none, "an origin is zero");
+  return origin;
+}
+
+std::vector<Origin> take_origins(BlockReader& in) {
+  std::vector<Origin> origins;
+  for (auto left = in.take<std::uint32_t>(); left != 0; --left) origins.push_back(take_origin(in));
+  if (origins.size() > Testimony::runs_max) throw Unusable{"it lists too many members"};
+  return origins;
 }
 
 }  // namespace geolru::gossip::snapshot

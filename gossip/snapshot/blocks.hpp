@@ -1,4 +1,4 @@
-// gossip/snapshot/blocks.hpp – the framing of a snapshot: a preamble, checksummed blocks of little-endian
+// gossip/snapshot/blocks.hpp – the framing of a stored file: a preamble, checksummed blocks of little-endian
 // fields, and an empty block at the end. docs/internals/snapshots.md has the layout. Not thread-safe.
 #pragma once
 
@@ -7,6 +7,7 @@
 #include <cstring>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "gossip/snapshot/snapshot.hpp"
 
@@ -29,7 +30,7 @@ struct AgeClass {
 
 class BlockWriter {
  public:
-  explicit BlockWriter(const Sink& sink, std::uint32_t version = format_version);
+  explicit BlockWriter(const Sink& sink, const Format& format = snapshot_format);
 
   template <std::unsigned_integral Number>
   void put(Number number) {
@@ -62,7 +63,7 @@ class BlockWriter {
 /// All calls throw Unusable if the file is damaged or truncated.
 class BlockReader {
  public:
-  explicit BlockReader(const Source& source);
+  explicit BlockReader(const Source& source, const Format& format = snapshot_format);
 
   /// Reads and verifies the next block, and invalidates all views. Returns false at the end of the file.
   [[nodiscard]] bool next_block();
@@ -96,5 +97,14 @@ class BlockReader {
   std::uint32_t version_ = 0;
   std::uint64_t checksum_ = 0;
 };
+
+// The fields that both kinds of file have.
+void put_name(BlockWriter& out, std::string_view name);
+void put_time(BlockWriter& out, WallMs time);
+void put_origins(BlockWriter& out, const std::vector<Origin>& origins);
+[[nodiscard]] std::string_view take_name(BlockReader& in);
+[[nodiscard]] WallMs take_time(BlockReader& in);
+[[nodiscard]] Origin take_origin(BlockReader& in);
+[[nodiscard]] std::vector<Origin> take_origins(BlockReader& in);
 
 }  // namespace geolru::gossip::snapshot

@@ -18,18 +18,6 @@ template <typename... Parts>
   throw Unusable{Words{parts...}.text()};
 }
 
-WallMs take_time(BlockReader& in) {
-  const auto ms = in.take<std::uint64_t>();
-  in.require(ms >> 48 == 0, "a time is out of range");
-  return WallMs{Ms{static_cast<Ms::rep>(ms)}};
-}
-
-Origin take_origin(BlockReader& in) {
-  const Origin origin{in.take<std::uint64_t>()};
-  in.require(origin != Origin::none, "an origin is zero");
-  return origin;
-}
-
 Stamps take_stamps(BlockReader& in, Hlc closed) {
   Stamps stamps;
   for (auto left = in.take<std::uint32_t>(); left != 0; --left) {
@@ -42,15 +30,8 @@ Stamps take_stamps(BlockReader& in, Hlc closed) {
   return stamps;
 }
 
-std::vector<Origin> take_origins(BlockReader& in) {
-  std::vector<Origin> origins;
-  for (auto left = in.take<std::uint32_t>(); left != 0; --left) origins.push_back(take_origin(in));
-  if (origins.size() > Testimony::runs_max) reject_snapshot("it lists too many members");
-  return origins;
-}
-
 void check_settings(BlockReader& in, std::string_view cluster, const crdt::StoreOptions& options) {
-  const std::string_view saved_cluster = in.take_bytes(in.take<std::uint8_t>());
+  const std::string_view saved_cluster = take_name(in);
   if (saved_cluster != cluster)
     reject_snapshot("it is of another cluster: ", Quoted{saved_cluster}, " there, ", Quoted{cluster},
                     " here");

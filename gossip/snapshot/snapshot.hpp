@@ -18,12 +18,23 @@ inline constexpr std::uint32_t format_version = 2;
 /// The first bytes of every snapshot.
 inline constexpr std::string_view magic{"GEOLRUSN"};
 
+/// One of the kinds of file that consist of checksummed blocks.
+struct Format {
+  std::string_view magic;
+  std::uint32_t version = 0;
+  std::string_view name;  ///< For error messages.
+};
+inline constexpr Format snapshot_format{.magic = magic, .version = format_version, .name = "a snapshot"};
+
 /// Takes the next bytes of a snapshot. May throw, which abandons the snapshot.
 using Sink = std::function<void(std::string_view bytes)>;
 /// Copies the next `size` bytes of a snapshot, and returns their number, which is lower only at the end.
 using Source = std::function<std::size_t(char* to, std::size_t size)>;
 
-/// Says why a snapshot cannot be used, in a clause that is safe to log: "it is truncated: ...".
+/// Returns a source that reads `file`, which must outlive it.
+[[nodiscard]] Source source_of(std::string_view file);
+
+/// Says why a file cannot be used, in a clause that is safe to log: "it is truncated: ...".
 class Unusable : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;

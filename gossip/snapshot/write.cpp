@@ -55,21 +55,12 @@ bool fits_version_1(const SavedState& state) {
          (state.was_confirmed || !state.has_outrun_peer);
 }
 
-void put_time(BlockWriter& out, WallMs time) {
-  out.put(static_cast<std::uint64_t>(std::max(time.time_since_epoch(), Ms{0}).count()));
-}
-
 void put_stamps(BlockWriter& out, const Stamps& stamps) {
   out.put(static_cast<std::uint32_t>(stamps.size()));
   for (const auto& [origin, stamp] : stamps) {
     out.put(static_cast<std::uint64_t>(origin));
     out.put(stamp.raw);
   }
-}
-
-void put_origins(BlockWriter& out, const std::vector<Origin>& origins) {
-  out.put(static_cast<std::uint32_t>(origins.size()));
-  for (const Origin origin : origins) out.put(static_cast<std::uint64_t>(origin));
 }
 
 /// Returns the `max_ttl` that a reader needs. It is the longer one only if a record needs that, so that a
@@ -85,8 +76,7 @@ Ms needed_max_ttl(crdt::EngineStore& store) {
 
 void put_settings(BlockWriter& out, std::string_view cluster, crdt::EngineStore& store) {
   const crdt::StoreOptions& options = store.options();
-  out.put(static_cast<std::uint8_t>(cluster.size()));
-  out.put_bytes(cluster);
+  put_name(out, cluster);
   out.put(static_cast<std::uint8_t>(options.replicated));
   out.put(static_cast<std::uint32_t>(needed_max_ttl(store).count()));
   out.put(static_cast<std::uint32_t>(options.max_drift.count()));
@@ -138,7 +128,7 @@ std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const Sa
                     const Sink& sink, const std::function<void(double)>& on_progress) {
   const auto [classes, has_hash] = count_by_age(store, now);
   const std::uint32_t version = has_hash || !fits_version_1(state) ? 2 : 1;
-  BlockWriter out{sink, version};
+  BlockWriter out{sink, {.magic = magic, .version = version, .name = snapshot_format.name}};
   put_settings(out, cluster, store);
   put_time(out, now);
   put_state(out, state, version);

@@ -69,6 +69,30 @@ SavedState Restoration::save(Now now) {
   return saved;
 }
 
+/// A successor compares times of different clocks, so it must not rely on a run whose clock was in doubt.
+std::optional<Remembered::Run> Restoration::describe_run(Now now, bool has_closed) const {
+  if (!options_.saves_store || cluster_.clock_watch.is_wrong() || cluster_.clock_watch.clocks_apart() != 0)
+    return std::nullopt;
+  std::set<Origin> members;
+  if (unconfirmed_) {
+    members = awaited_;
+    members.insert(included_.begin(), included_.end());
+  }
+  for (const auto& [origin, heard_at] : unlisted_) members.insert(origin);
+  for (const Member* member : cluster_.peers.members_not_replaced()) members.insert(member->origin);
+  // This run may be the only one that has the last writes of a member that was recently replaced, and saved nothing.
+  for (const auto& [origin, member] : cluster_.membership.all()) {
+    const Hlc last_sign = std::max(member.stamp, cluster_.watermarks.of(origin));
+    if (!member.returns && now.wall - last_sign.ms() < StandIn::unheard_max) members.insert(origin);
+  }
+  members.erase(store_.self());
+  if (members.size() > Remembered::Run::members_max) return std::nullopt;
+  return Remembered::Run{
+      .origin = store_.self(),
+      .last_write = has_closed ? std::optional{store_.newest(store_.self())} : std::nullopt,
+      .members = {members.begin(), members.end()}};
+}
+
 /// Returns true if this node has forgotten writes that a peer lacks, unless it knows that the peer has stopped.
 bool Restoration::may_have_outrun_peer(Now now) const {
   const Hlc forgotten = unsafe_up_to(store_.gc_horizons(), Stamps{});
@@ -103,7 +127,8 @@ void Restoration::add_to(Health& health, Now now) const {
       runs_missing(now) == 0
           ? Words{"from the members that have come back; wait for that"}
           : Words{runs_missing(now), " more former members have come back from their snapshots; start those"},
-      ". If one has saved none, set serve_unconfirmed_snapshot, and a snapshot_max_age above the downtime",
+      ". Start one that has saved none too. If that does not help, set serve_unconfirmed_snapshot, and a "
+      "snapshot_max_age above the downtime",
       delays_warmth(now)
           ? Words{". While its seeds time out, this node is not warm, for up to snapshot_max_age"}
           : Words{});
@@ -175,6 +200,7 @@ void Restoration::start_from_nothing() {
   store_.expect_withheld(false);
   unconfirmed_.reset();
   timers_.stop(Timer::restoration);
+  stand_in_.give_up();
   witness_since_.reset();
   awaited_.clear();
   included_.clear();
@@ -207,6 +233,7 @@ void Restoration::confirm_if_all_returned(Now now) {
   const bool awaits_seeds = !options_.seeds.empty() && !unconfirmed_->has_caught_up &&
                             now.steady - started_.steady < options_.connect_timeout;
   if (awaits_seeds) return;
+  cluster_.past.expect_no_witness(now);
   // No peer can attest this downtime, so the clock has to.
   if (restored().witness_since) learn_witness(started_.steady - (started_.wall - *restored().witness_since));
   confirm(now, Words{"no former member is missing"});
@@ -237,6 +264,7 @@ void Restoration::on_digest(Now now, const Link& link, const Testimony& testimon
   if (cluster_.membership.find(link.peer().origin) == nullptr && unlisted_.size() < runs_inherited_max)
     unlisted_[link.peer().origin] = now.steady;
   peers_[link].is_unconfirmed = testimony.is_unconfirmed;
+  peers_[link].was_unconfirmed = peers_[link].was_unconfirmed || testimony.is_unconfirmed;
   peers_[link].revision = testimony.revision;
 }
 
@@ -247,9 +275,12 @@ void Restoration::on_caught_up(Now now, const Heard& heard) {
     peers_[*link].requests = 0;
   }
   learn_witness(heard.at - testimony.witnessed);
+  cluster_.past.on_caught_up(now, now.steady - heard.at + testimony.witnessed);
+  if (const Remembered::Run* const run = stand_in_.take_run(now, testimony.is_unconfirmed))
+    merge_runs(run->members, {run->origin});
   if (!unconfirmed_) return;
   unconfirmed_->has_caught_up = true;
-  merge_runs(testimony);
+  merge_runs(testimony.awaited, testimony.included);
   // A run that this node knew when it closed has been running ever since. Nodes of protocol 5, and those of a
   // cluster that is younger than the margin in spans(), are witnesses only in this way.
   const bool was_known =
@@ -273,10 +304,11 @@ void Restoration::learn_witness(SteadyMs since) {
 }
 
 /// Merges both lists or neither: a returned run may only count together with the members that it awaits.
-void Restoration::merge_runs(const Testimony& testimony) {
+void Restoration::merge_runs(const std::vector<Origin>& more_awaited,
+                             const std::vector<Origin>& more_included) {
   std::set<Origin> awaited = awaited_, included = included_;
-  awaited.insert(testimony.awaited.begin(), testimony.awaited.end());
-  included.insert(testimony.included.begin(), testimony.included.end());
+  awaited.insert(more_awaited.begin(), more_awaited.end());
+  included.insert(more_included.begin(), more_included.end());
   if (std::max(awaited.size(), included.size()) > Testimony::runs_max) return;
   if (awaited.size() + included.size() != awaited_.size() + included_.size()) ++revision_;
   awaited_ = std::move(awaited);

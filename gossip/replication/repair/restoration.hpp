@@ -8,7 +8,8 @@
 //   1. The node has caught up from a witness: a peer that has followed the cluster since before the node
 //      closed, either itself or through the peers that it caught up from.
 //   2. No witness is left, because all nodes restarted. Then the node must have the knowledge of every run
-//      that it, or any of those runs, knew as a member.
+//      that it, or any of those runs, knew as a member. If a run left no snapshot, its successor may stand in
+//      for it (stand_in.hpp).
 //
 // A node may close again before it is confirmed. It served the values that arrived in between, so those need
 // only a witness of the latest downtime. An unconfirmed node is a witness of the time since its first catch-up.
@@ -23,6 +24,7 @@
 #include <utility>
 
 #include "gossip/cluster/cluster_state.hpp"
+#include "gossip/replication/repair/stand_in.hpp"
 
 namespace geolru::gossip {
 
@@ -49,6 +51,8 @@ class Restoration : Component {
   [[nodiscard]] bool take_dropped() { return std::exchange(were_dropped_, false); }
   /// Returns the state for a snapshot. Must be called after the last write of this run.
   [[nodiscard]] SavedState save(Now now);
+  /// Returns what a successor needs to stand in for this run, or nullopt if none may.
+  [[nodiscard]] std::optional<Remembered::Run> describe_run(Now now, bool has_closed) const;
 
   /// Called at Timer::restoration. Confirms the node, or stops waiting for a confirmation.
   void on_tick(Now now);
@@ -66,6 +70,11 @@ class Restoration : Component {
   void on_caught_up(Now now, const Heard& heard);
 
   [[nodiscard]] bool is_unconfirmed(const Link& link) const { return peers_[link].is_unconfirmed; }
+  /// Returns true if this node is restored, and the peer has started since then without a snapshot.
+  [[nodiscard]] bool has_started_empty(const Link& link) const {
+    return options_.restart.restored && link.peer().began > restored().down_since &&
+           !peers_[link].was_unconfirmed;
+  }
   /// Returns true if the peer lacks writes of this node's last run, which its first catch-up may yet release.
   [[nodiscard]] bool may_release_for(const Link& link) const;
   /// Returns true if the peer is unconfirmed, and has not been told that this node's testimony has changed.
@@ -86,7 +95,7 @@ class Restoration : Component {
     crdt::ScanPoint dropped_up_to{};  // Progress in dropping the values, once the wait has been given up.
   };
   struct Peer {
-    bool is_unconfirmed = false;
+    bool is_unconfirmed = false, was_unconfirmed = false;
     std::uint32_t revision = 0;           // The revision of the peer's testimony, as last announced.
     std::optional<std::uint32_t> merged;  // The revision that came with the last complete catch-up.
     std::uint32_t told = 0;  // The revision of this node's testimony that was last announced to the peer.
@@ -101,7 +110,7 @@ class Restoration : Component {
   [[nodiscard]] const SavedState& restored() const { return *options_.restart.restored; }
   [[nodiscard]] bool spans(Now now, const Heard& heard, WallMs down_since) const;
   void learn_witness(SteadyMs since);
-  void merge_runs(const Testimony& testimony);
+  void merge_runs(const std::vector<Origin>& more_awaited, const std::vector<Origin>& more_included);
   void confirm_if_all_returned(Now now);
   void confirm(Now now, const Words& how);
   void give_up_some(Now now);
@@ -109,6 +118,7 @@ class Restoration : Component {
 
   ClusterState& cluster_;
   const Now started_;
+  StandIn stand_in_{context_, cluster_.watermarks};
   std::optional<Unconfirmed> unconfirmed_;
   std::optional<SteadyMs> witness_since_;  // Reaches back before a restart only once the node is confirmed.
   std::set<Origin> awaited_, included_;    // Both only grow. Each has at most Testimony::runs_max runs.

@@ -83,6 +83,8 @@ void Sender::on_tick(Now now, Link& link) {
     streams_[link].window.start_slowly(now.steady);
   watch_backlog(now, link);
   tend_proxy(now, link);
+  if (link.streams.out() == Link::Out::live && takes_push(link) && second_copies_.is_due(link))
+    start_catch_up(now, link, {}, CatchUpKind::push);
   if (streams_[link].resume_at && now.steady >= *streams_[link].resume_at) {
     streams_[link].resume_at.reset();
     stop_stream(now, link);  // The peer then requests a catch-up with a fresh digest.

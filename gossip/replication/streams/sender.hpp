@@ -15,6 +15,7 @@
 #include "gossip/replication/repair/digests.hpp"
 #include "gossip/replication/repair/proxy_replays.hpp"
 #include "gossip/replication/repair/push_history.hpp"
+#include "gossip/replication/repair/second_copies.hpp"
 #include "gossip/replication/streams/batch.hpp"
 #include "gossip/replication/streams/early_changes.hpp"
 #include "gossip/replication/streams/heartbeats.hpp"
@@ -25,14 +26,15 @@ namespace geolru::gossip {
 class Sender : Component {
  public:
   Sender(Context& context, ClusterState& cluster, Digests& digests, Replica& replica, Heartbeats& heartbeats,
-         EarlyChanges& early, const Restoration& restoration)
+         EarlyChanges& early, const Restoration& restoration, SecondCopies& second_copies)
       : Component{context},
         cluster_{cluster},
         digests_{digests},
         replica_{replica},
         heartbeats_{heartbeats},
         early_{early},
-        restoration_{restoration} {}
+        restoration_{restoration},
+        second_copies_{second_copies} {}
 
   // -- Changes ---------------------------------------------------------------------------------------
 
@@ -177,6 +179,7 @@ class Sender : Component {
   Heartbeats& heartbeats_;
   EarlyChanges& early_;
   const Restoration& restoration_;
+  SecondCopies& second_copies_;
   ProxyReplays proxy_{context_, cluster_};
   std::map<Hlc, crdt::KeyHash> large_;
   std::vector<Batch> batches_;        // Encoded during the current pump_all(), for reuse by other links.

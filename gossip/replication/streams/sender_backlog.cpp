@@ -68,6 +68,7 @@ bool Sender::has_backlog_for(Now now, const Link& peer) const {
 void Sender::narrow_scan(const Link& link) {
   CatchUpScan& catch_up = scans_[link];
   if (link.streams.out() != Link::Out::scanning || !has_lanes(link) || !catch_up.is_of_all()) return;
+  if (catch_up.is_second_copy) return;
   const Stamps reported = link.progress.watermarks().sorted();
   learn_stamps(catch_up.scan.filter.watermarks, reported);
   if (catch_up.early_scan) learn_stamps(catch_up.early_scan->filter.watermarks, reported);

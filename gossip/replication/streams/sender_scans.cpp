@@ -65,13 +65,17 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, CatchUpKind k
   catch_up = {.kind = kind, .resync_up_to = resync_up_to.is_zero() ? Hlc{} : std::max(resync_up_to, behind)};
   catch_up.began_at = now.steady;
   if (is_push) leave_out_delivered(link, held_there);
+  if (!is_replay) second_copies_.on_catch_up(link, held_there);
+  catch_up.is_second_copy = is_push && second_copies_.is_due(link);
+  if (catch_up.is_second_copy) second_copies_.begin(link, held_there);
   // Record which writes of dead nodes this scan will deliver. Do so before it starts, since it may miss
   // writes that arrive later. A resumed scan skips part of the store, so it is credited with none of them.
   pushes_.on_begin(link, is_resumed || is_replay ? PushHistory::Orphans{} : orphans(now),
                    is_push ? watermarks_.all() : Stamps{}, is_push);
   crdt::ScanFilter filter{std::move(held_there), catch_up.resync_up_to,
                           is_replay ? store_.self() : Origin::none};
-  if (is_push) filter.sent_before = continues ? streams_[link].cursor.next : pushes_.sent_before(link);
+  if (is_push && !catch_up.is_second_copy)
+    filter.sent_before = continues ? streams_[link].cursor.next : pushes_.sent_before(link);
   catch_up.scan = store_.begin_scan(std::move(filter), visited);
   link.streams.become_scanning();
   // Build the digest after begin_scan(): a write forgotten earlier then shows in the digest's GC horizons,
@@ -215,6 +219,7 @@ void Sender::finish_scan(Now now, Link& link) {
     stop_stream(now, link);
     return;
   }
+  if (scans_[link].is_second_copy) second_copies_.on_sent(link);
   if (is_refill) return heartbeat_in_turn(now, link, {.watermarks = scans_[link].promised});
   stream.covered = std::max(stream.covered, crdt::find_stamp(scans_[link].promised, store_.self()));
   if (scans_[link].kind == CatchUpKind::push) pushes_.on_scanned(link, stream.cursor.next);

@@ -59,6 +59,7 @@ struct CatchUpScan {
   Hlc resync_up_to;        ///< A resync confirms all entries up to this stamp. Zero in a plain catch-up.
   ResumeToken sent_token;  ///< The last resume token that was sent.
   SteadyMs began_at{};
+  bool is_second_copy = false;  ///< The push also sends writes that the peer has as stubs (see SecondCopies).
 
   /// Returns true if the scan sends the writes of all origins.
   [[nodiscard]] bool is_of_all() const { return kind == CatchUpKind::whole || kind == CatchUpKind::push; }
