@@ -46,7 +46,11 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
       loop.log({gossip::Severity::warning, std::move(line)});
   }
   log_snapshot_lines();
+  snapshot_dir.members().follow({.describe = [this] { return role().remember(false); },
+                                 .log = [this](gossip::Log line) { loop.log(std::move(line)); }});
 }
+
+Cache::Impl::~Impl() { snapshot_dir.members().stop_following(); }
 
 /// The snapshot is loaded, and so deleted, only after the port is bound. A failed start then loses nothing.
 gossip::LoopOptions Cache::Impl::with_callbacks(gossip::LoopOptions options) {
@@ -64,6 +68,8 @@ void Cache::Impl::save_snapshot() {
   if (!snapshot_dir.is_open()) return;
   // The loads under way return their results without storing them, which would remove the snapshot.
   store.void_loads({.hash = crdt::clear_hash});
+  if (MembersFile& members = snapshot_dir.members(); members.is_written())
+    gossip::transport::call_and_ignore_exceptions([&] { members.write_last(role().remember(true)); });
   snapshot_dir.save(
       store, clock.now(),
       [this] {
@@ -97,6 +103,7 @@ void Cache::Impl::close() {
     if (!is_closed()) {
       last_shared_ = store.clock().last();
       loop.close(flush_for);
+      snapshot_dir.members().stop_following();
       close_calls();
       note_progress();
       save_snapshot();
@@ -104,6 +111,7 @@ void Cache::Impl::close() {
   }
   // Without the lock: the log may be closing this cache as well.
   loop.finish_log(flush_for);
+  snapshot_dir.members().flush();
 }
 
 }  // namespace geolru

@@ -31,6 +31,7 @@ namespace geolru {
 
 struct GEOLRU_HIDDEN Cache::Impl final : Core {
   Impl(Setup&& setup, Options&& options);
+  ~Impl() override;
 
   /// Wakes the loop. After `close` there is no loop, so writes do the upkeep, and they outdate the snapshot.
   void on_write(const crdt::Written& written) override {

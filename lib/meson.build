@@ -52,6 +52,7 @@ lib_sources = files(
   'role/follower_role.cpp',
   'role/member_role.cpp',
   'snapshot_dir.cpp',
+  'members_file.cpp',
   'value.cpp',
   'waiting.cpp',
   'write_throttle.cpp',

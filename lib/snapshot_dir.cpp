@@ -14,6 +14,7 @@
 
 #include "crdt/base/text.hpp"
 #include "gossip/core/progress.hpp"
+#include "gossip/snapshot/members.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "lib/config/setup.hpp"
 
@@ -127,23 +128,27 @@ void SnapshotDir::restrict_access() const {
   std::error_code error;
   for (std::filesystem::directory_iterator each{path_, error}, end; each != end; each.increment(error)) {
     const std::string name = each->path().filename();
-    if ((name != snapshot_name && name != aside_name) || is_foreign(name.c_str())) return;
+    const bool has_own_name = name == snapshot_name || name == aside_name || name == MembersFile::name;
+    if (!has_own_name || is_foreign(name.c_str())) return;
   }
   if (!error && status.st_uid == ::geteuid()) ::fchmod(directory_.get(), status.st_mode & S_IRWXU);
 }
 
 /// Returns true if something of this name exists that no cache has written, as far as this user can tell. A
-/// snapshot gets its name only when it is complete, but a kill or a power cut can leave `snapshot.tmp` empty or
+/// snapshot gets its name only when it is complete, but a kill or a power cut can leave the other two files empty or
 /// filled with zeros.
 bool SnapshotDir::is_foreign(const char* name) const {
   struct stat status {};
   if (::fstatat(directory_.get(), name, &status, AT_SYMLINK_NOFOLLOW) != 0) return false;
   if (!S_ISREG(status.st_mode)) return true;
   const FileDescriptor file = open_file(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
-  std::string begins(gossip::snapshot::magic.size(), '\0');
+  const std::string_view magic = std::string_view{name} == MembersFile::name
+                                     ? gossip::snapshot::members_format.magic
+                                     : gossip::snapshot::magic;
+  std::string begins(magic.size(), '\0');
   if (!file || ::pread(file.get(), begins.data(), begins.size(), 0) < 0) return true;
   const bool is_unwritten = begins.find_first_not_of('\0') == std::string::npos;
-  return begins != gossip::snapshot::magic && !(is_unwritten && std::string_view{name} == aside_name);
+  return begins != magic && !(is_unwritten && std::string_view{name} != snapshot_name);
 }
 
 /// Opens a path relative to the directory, if that is open. A forked child closes the descriptor. Returns an
@@ -226,6 +231,29 @@ std::optional<gossip::snapshot::Restored> SnapshotDir::load(crdt::EngineStore& s
   return std::nullopt;
 }
 
+/// Reads the file "members", and keeps it open for this run. No failure keeps the member from starting.
+void SnapshotDir::recall_members(bool had_snapshot, crdt::WallMs now, crdt::Ms max_drift,
+                                 gossip::EngineOptions& engine) {
+  const auto do_without = [&](std::string_view why) {
+    log(Severity::warning, "members file: ", Quoted{path_ + "/" + MembersFile::name},
+        " is left alone, because ", why, ". This member will not remember its cluster across restarts");
+  };
+  if (is_foreign(MembersFile::name))
+    return do_without("no cache has written it, or this user cannot read it");
+  try {
+    FileDescriptor file = open_file(MembersFile::name, O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK);
+    struct stat status {};
+    if (!file || ::fstat(file.get(), &status) != 0) throw_errno("opening it failed");
+    if (status.st_uid != ::geteuid()) return do_without("it belongs to another user");
+    std::string bytes(gossip::snapshot::members_bytes_max, '\0');
+    bytes.resize(read_fully(file.get(), bytes.data(), bytes.size()));
+    log_.push_back(gossip::snapshot::recall(bytes, had_snapshot, now, max_drift, engine));
+    members_.adopt(std::move(file));
+  } catch (const std::system_error& failure) {
+    do_without(failure.what());
+  }
+}
+
 void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine,
                           const Report& report) {
   if (!directory_) return;
@@ -251,6 +279,7 @@ void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::En
     if (engine.identity == 0) engine.identity = restored->state.identity;
     engine.restart.restored = std::move(restored->state);
   }
+  if (store.options().replicated) recall_members(has_snapshot, now, store.options().max_drift, engine);
   if (engine.identity == 0) engine.identity = draw_unique();
 }
 
@@ -265,6 +294,8 @@ void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
       const std::uint64_t values = write_aside(store, close_origin(), now, report);
       if (!publish()) throw Outdated{};
       is_saved = true;
+      members_
+          .void_run();  // An older release may load and delete the snapshot, and leave that file as it is.
       // The server's exit code depends on the first word of this line.
       log(Severity::info, "saved ", values, " entries in a snapshot in ", Quoted{path_});
     } catch (const Outdated&) {
@@ -325,6 +356,7 @@ bool SnapshotDir::publish() {
 
 void SnapshotDir::invalidate() noexcept {
   if (!directory_ || is_invalid_.load(std::memory_order_acquire)) return;
+  members_.void_run();
   const crdt::Lock lock{mutex_};
   // A failure cannot be reported: the write has succeeded, and the log has ended with `close`.
   if (std::exchange(is_published_, false) && ::unlinkat(directory_.get(), snapshot_name, 0) == 0)

@@ -1,4 +1,4 @@
-// lib/snapshot_dir.hpp – the directory in which a cache keeps its snapshot between two runs.
+// lib/snapshot_dir.hpp – the directory in which a cache keeps its snapshot and the file "members" between two runs.
 // `invalidate` is thread-safe. The other calls run in order, on the thread that opens or closes the cache.
 //
 // At any moment the directory holds either no snapshot, or a complete one that no write has followed. So a
@@ -19,7 +19,7 @@
 
 #include "crdt/base/mutex.hpp"
 #include "gossip/snapshot/snapshot.hpp"
-#include "gossip/transport/net/socket.hpp"
+#include "lib/members_file.hpp"
 
 namespace geolru {
 
@@ -35,13 +35,16 @@ class SnapshotDir {
   /// Takes the lines about the progress of a load or save, while it runs.
   using Report = std::function<void(gossip::Log)>;
 
-  /// Loads the snapshot into the new `store`, deletes it durably, and tells `engine` of it.
+  /// Loads the snapshot into the new `store`, deletes it durably, and tells `engine` of it and of the file
+  /// "members".
   void restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine,
                const Report& report);
   [[nodiscard]] bool is_open() const { return directory_ && !is_forgone_; }
+  [[nodiscard]] MembersFile& members() { return members_; }
   /// Lets another cache use the directory. `is_open` is false from then on.
   void forgo() noexcept {
     is_forgone_ = true;
+    members_.void_run();
     unlock();
   }
   /// Writes the snapshot, or logs why that or `close_origin` failed. Then lets another cache use the
@@ -63,6 +66,7 @@ class SnapshotDir {
   void restrict_access() const;
   [[nodiscard]] bool is_foreign(const char* name) const;
   [[nodiscard]] off_t mark_load();
+  void recall_members(bool had_snapshot, crdt::WallMs now, crdt::Ms max_drift, gossip::EngineOptions& engine);
   [[nodiscard]] FileDescriptor open_file(const char* name, int flags) const;
   [[nodiscard]] std::optional<gossip::snapshot::Restored> load(crdt::EngineStore& store, crdt::WallMs now,
                                                                const gossip::RestartOptions& restart,
@@ -78,6 +82,7 @@ class SnapshotDir {
 
   const std::string path_, cluster_;
   FileDescriptor directory_;  // Carries the lock. Stays open after `unlock`, for `invalidate`.
+  MembersFile members_;
   std::vector<gossip::Log> log_;
   bool has_aside_ = false;  // `save` has created "snapshot.tmp".
   bool is_forgone_ = false;

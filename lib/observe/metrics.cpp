@@ -36,7 +36,8 @@ constexpr std::string_view known_problems[] = {"seed_unreachable",
                                                "stands_aside",
                                                "kept_full",
                                                "neighbour_far",
-                                               "fallback_region"};
+                                               "fallback_region",
+                                               "region_changed"};
 
 /// Returns the length of the UTF-8 sequence at the start of `text`, or 0 if that sequence is invalid.
 std::size_t utf8_sequence_length(std::string_view text) {

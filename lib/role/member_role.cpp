@@ -182,6 +182,7 @@ class MemberRole final : public Role {
       return engine.gauges().clock_is_wrong ? std::nullopt : std::optional{engine.save(now)};
     });
   }
+  gossip::Remembered remember(bool has_closed) override { return ask(&MemberEngine::remember, has_closed); }
 
  private:
   /// Returns `question(engine, now, arguments...)`, which runs with the engine locked.

@@ -6,13 +6,12 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include <mutex>
 #include <system_error>
 
 #include <geolru/cache.hpp>
 #include <geolru/config.hpp>
 
-#include "tests/lib/support.hpp"
+#include "tests/lib/disk.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru;
@@ -20,43 +19,6 @@ using namespace geolru::test;
 namespace fs = std::filesystem;
 
 namespace {
-
-/// A temporary directory, and the log of the caches that use it.
-class Disk {
- public:
-  Disk() {
-    std::string pattern = (fs::temp_directory_path() / "geolru-XXXXXX").string();
-    REQUIRE(::mkdtemp(pattern.data()) != nullptr);
-    root_ = pattern;
-  }
-  ~Disk() { fs::remove_all(root_); }
-  Disk(const Disk&) = delete;
-  Disk& operator=(const Disk&) = delete;
-
-  [[nodiscard]] fs::path dir() const { return root_ / "state" / "cache"; }
-  [[nodiscard]] fs::path file() const { return dir() / "snapshot"; }
-  [[nodiscard]] Options options(Options base = {}) {
-    base.snapshot_dir = dir();
-    base.log = [this](LogLevel, std::string_view line) {
-      const std::lock_guard lock{mutex_};
-      log_.append(line).push_back('\n');
-    };
-    return base;
-  }
-  void save_one_key() { Cache{options()}.set("key", "value"); }
-  [[nodiscard]] bool has_logged(std::string_view part) {
-    const std::lock_guard lock{mutex_};
-    return log_.find(part) != std::string::npos;
-  }
-  [[nodiscard]] bool logs(std::string_view part) {
-    return eventually([&] { return has_logged(part); });
-  }
-
- private:
-  fs::path root_;
-  std::mutex mutex_;
-  std::string log_;
-};
 
 std::string own_address_of(const Cache& cache) {
   const std::vector<Member> members = cache.members();

@@ -8,18 +8,28 @@ from collections.abc import Callable
 from . import _core
 
 _NODES_MAX = 4096
-_FILES = {"snapshot", "snapshot.tmp"}
+_FILES = {"members", "snapshot", "snapshot.tmp"}
+
+
+def _written_at(directory: bytes, name: bytes) -> int:
+    try:
+        return os.lstat(os.path.join(directory, name)).st_mtime_ns
+    except OSError:
+        return 0
 
 
 def open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: bytes,
                            prefers_newest: bool) -> _core.Node:
-    """Gives the node the first unlocked subdirectory, or the unlocked one with the newest snapshot."""
-    saved_at = {}
+    """Gives the node the first unlocked subdirectory, or the unlocked one with the newest snapshot.
+
+    Without snapshots, as after a crash, the newest is the one in which a member has run last.
+    """
+    ranks: dict[int, tuple[int, int]] = {}
     with contextlib.suppress(OSError):  # The library reports a directory that cannot be used.
         for name in filter(bytes.isdigit, os.listdir(parent) if prefers_newest else ()):
-            with contextlib.suppress(OSError):
-                saved_at[int(name)] = os.lstat(os.path.join(parent, name, b"snapshot")).st_mtime_ns
-    for number in sorted(range(_NODES_MAX), key=lambda each: -saved_at.get(each, 0)):
+            path = os.path.join(parent, name)
+            ranks[int(name)] = -_written_at(path, b"snapshot"), -_written_at(path, b"members")
+    for number in sorted(range(_NODES_MAX), key=lambda each: ranks.get(each, (0, 0))):
         try:
             return open_node(os.path.join(parent, b"%d" % number))
         except OSError as error:

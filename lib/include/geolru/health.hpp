@@ -35,6 +35,8 @@ struct Problem {
   ///   - `kept_full`: the values of `Options::kept_keys` take half of the capacity, and may be evicted.
   ///   - `neighbour_far`: the shortest round trip to a member of the same `Options::region` exceeds 20 ms.
   ///   - `fallback_region`: one of `Options::fallback_regions` serves this follower, and not its own.
+  ///   - `region_changed`: this member has restarted with another `Options::region`, and is not warm yet
+  ///     because its former region still has running members.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
@@ -53,7 +55,7 @@ struct Health {
   /// nothing to pull. In a rolling restart, wait for this before the next node stops. A node stays warm.
   /// A member does not become warm while more of its seeds refuse it than it hears other members. Nor
   /// does it, for up to `snapshot_max_age`, while it withholds a snapshot, has no link, and its seeds time
-  /// out.
+  /// out, or while it reports `region_changed`.
   bool warm = false;
   /// The node has just started, and cannot tell yet whether a key is absent: it is not ready, or its snapshot
   /// is unconfirmed. Checked fetches that miss are unreachable meanwhile. During the first
