@@ -20,6 +20,8 @@ constexpr unsigned http_connections_max = 64;
 /// Beyond this number, each new connection ends the oldest. So idle ones never keep a probe waiting.
 constexpr std::size_t http_connections_kept = 48;
 constexpr unsigned http_idle_seconds_max = 10;
+constexpr std::string_view members_file_prefix = "members file: ";
+constexpr std::size_t members_file_lines_max = 6;
 
 struct MetricInfo {
   std::string_view name;
@@ -82,6 +84,11 @@ void on_http_connection(void* sockets, MHD_Connection* connection, void**,
 void Probes::note_log_line(std::string_view text) {
   if (text.starts_with("saving the snapshot: ")) ++advances_;
   if (text.starts_with("saved ")) has_saved_ = true;
+  if (text.starts_with(members_file_prefix)) {
+    const std::lock_guard lock{mutex_};
+    if (members_file_lines_.size() == members_file_lines_max) members_file_lines_.pop_front();
+    members_file_lines_.emplace_back(text.substr(members_file_prefix.size()));
+  }
   if (!text.starts_with("loading the snapshot: ")) return;
   const std::lock_guard lock{mutex_};
   ++advances_;
@@ -99,10 +106,18 @@ Probes::Answer Probes::answer(std::string_view method, std::string_view path) co
   if (is_stuck()) return {MHD_HTTP_SERVICE_UNAVAILABLE, "the event loop is stuck\n"};
   if (path == "/status") {
     const bool serves = node != nullptr && stop_step_ == nullptr;
-    return {MHD_HTTP_OK,
-            serves ? status_text(node->cache, node->options) : "NOT SERVING: " + progress().text + '\n'};
+    return {MHD_HTTP_OK, serves ? status_text(node->cache, node->options) + members_file_text()
+                                : "NOT SERVING: " + progress().text + '\n'};
   }
   return {MHD_HTTP_OK, "ok\n"};
+}
+
+std::string Probes::members_file_text() const {
+  const std::lock_guard lock{mutex_};
+  std::string text =
+      members_file_lines_.empty() ? "" : "\nThe file \"members\", as of this member's start:\n";
+  for (const std::string& line : members_file_lines_) text += bullet(line);
+  return text;
 }
 
 bool Probes::is_stuck() const {
@@ -133,6 +148,7 @@ Probes::Readiness Probes::readiness(const Probed* node) const {
   const bool serves = health.warm && (health.joining || node->metrics.loading.get() == 0);
   Answer answer = serves ? Answer{MHD_HTTP_OK, "ready\n"} : Answer{MHD_HTTP_SERVICE_UNAVAILABLE, "joining\n"};
   if (health.ready && !health.warm && has_problem(health, "refused")) answer.body = "refused\n";
+  if (health.ready && has_problem(health, "region_changed")) answer.body = "region changed\n";
   const bool stands_aside = health.warm && has_problem(health, "stands_aside");
   if (stands_aside) answer = {MHD_HTTP_SERVICE_UNAVAILABLE, "standing aside\n"};
   for (const Problem& problem : health.problems) answer.body += problem.code + ": " + problem.text + "\n";

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <deque>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -39,7 +40,8 @@ class Probes {
     note_loop_is_alive();
     node_ = &probed_.emplace(node);
   }
-  /// Called with each log line of the cache. Notes the progress of the snapshot's load and save.
+  /// Called with each log line of the cache. Notes the progress of the snapshot's load and save, and
+  /// what the member has made of the file "members".
   void note_log_line(std::string_view text);
   [[nodiscard]] bool has_saved() const { return has_saved_; }
   /// The event loop calls this regularly. Without these calls, /healthz fails.
@@ -66,6 +68,7 @@ class Probes {
   using Steady = std::chrono::steady_clock;
 
   [[nodiscard]] static std::string metrics(const Probed* node);
+  [[nodiscard]] std::string members_file_text() const;
   [[nodiscard]] bool is_stuck() const;
   struct Readiness {
     Answer answer;
@@ -76,7 +79,8 @@ class Probes {
   std::optional<Probed> probed_;
   std::atomic<const Probed*> node_ = nullptr;  // Publishes `probed_` to the other threads.
   mutable std::mutex mutex_;
-  std::string load_progress_;  // Guarded by `mutex_`.
+  std::string load_progress_;                   // Guarded by `mutex_`.
+  std::deque<std::string> members_file_lines_;  // The latest ones. Guarded by `mutex_`.
   std::atomic<Steady::time_point> loop_seen_at_ = Steady::now();
   std::atomic<const char*> stop_step_ = nullptr;
   std::atomic<bool> is_closing_ = false, has_saved_ = false;

@@ -80,15 +80,6 @@ std::string table_text(const std::vector<Row>& rows) {
   return text;
 }
 
-std::string bullet(std::string_view words) {
-  std::string text = "- ";
-  for (std::size_t end = 0;
-       words.size() > screen_columns - 2 && (end = words.rfind(' ', screen_columns - 2)) != words.npos;
-       words.remove_prefix(end + 1))
-    text.append(words.substr(0, end)).append("\n  ");
-  return text.append(words) + '\n';
-}
-
 /// Returns the members by region and zone, without the earlier runs of one that has restarted.
 std::vector<Member> present_members(const Cache& cache) {
   const std::vector<Member> all = cache.members();
@@ -185,6 +176,15 @@ std::vector<std::string> hosts_for_workers(const Cache& cache, const Options& op
 }
 
 }  // namespace
+
+std::string bullet(std::string_view words) {
+  std::string text = "- ";
+  for (std::size_t end = 0;
+       words.size() > screen_columns - 2 && (end = words.rfind(' ', screen_columns - 2)) != words.npos;
+       words.remove_prefix(end + 1))
+    text.append(words.substr(0, end)).append("\n  ");
+  return text.append(words) + '\n';
+}
 
 bool has_problem(const Health& health, std::string_view code) {
   return std::ranges::count(health.problems, code, &Problem::code) != 0;

@@ -19,4 +19,7 @@ namespace geolru::server {
 /// Returns the URL with which a worker of this region follows its members, or nullopt if this node takes none.
 [[nodiscard]] std::optional<std::string> worker_url(const Cache& cache, const Options& options);
 
+/// Returns one item of a list, wrapped for a terminal.
+[[nodiscard]] std::string bullet(std::string_view words);
+
 }  // namespace geolru::server

@@ -40,8 +40,8 @@ void Node::check_health() {
   const bool has_silent_seeds =
       withholds && health.ready && !health.warm &&
       std::ranges::none_of(cache.members(), [](const Member& each) { return each.linked && !each.self; });
-  names_itself =
-      !is_copying && !stands_aside && !has_silent_seeds && (health.warm || !has_problem(health, "refused"));
+  names_itself = !is_copying && !stands_aside && !has_silent_seeds &&
+                 !has_problem(health, "region_changed") && (health.warm || !has_problem(health, "refused"));
   if (!held || holds_commands()) return;
   for (const auto& [id, session] : sessions) session->resume();
 }

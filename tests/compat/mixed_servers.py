@@ -90,6 +90,24 @@ def _(world, release):
         expect(500 < client("TTL", "hash") <= 1001, "the hash has lost its TTL")
 
 
+@for_each_release("server: its file of members survives a rollback to {}, and an upgrade", WITH_ATOMIC_CALLS)
+def _(world, release):
+    folder = world.log_dir / "snapshot"
+    flags = ["--listen", "127.0.0.1:0", "--snapshot-dir", folder]
+    with both_versions(world, release) as (released, today):
+        first = today.start(*flags)
+        first.connect()("SET", "key", "value")
+        first.stop()
+        written = (folder / "members").read_bytes()
+        for starter in released, today:
+            expect((folder / "members").read_bytes() == written, "the release has changed the file")
+            server = starter.start(*flags)
+            client = server.connect()
+            eventually(lambda: client("GET", "key") == b"value", "the snapshot")
+            server.stop()
+        expect("members file: it was written" in server.log(), "the file was not read after the upgrade")
+
+
 def join(starter, others, *flags):
     """Starts a server in the region of `others`, and returns it once all are linked and warm."""
     seeds = [word for each in others for word in ("--seed", each.node_address())]

@@ -145,3 +145,21 @@ def test_after_a_cut_linked_servers_publish_last_and_abandoned_sets_are_dropped(
         assert patient("SET", "awaited", "kept") == "OK"
         eventually(lambda: moved("MGET", "row", "awaited") == [None, b"kept"], "the two other writes")
         assert moved("GET", "cart") == b"second"
+
+
+def test_a_server_with_a_changed_region_is_not_ready_until_the_former_one_has_left(world):
+    former = world.start(*FLAGS, "--listen", "127.0.0.1:0", "--region", "eu")
+    flags = [*FLAGS, "--seed", former.node_address(), "--snapshot-dir", world.folder / "moved"]
+    server = world.start(*flags, "--region", "eu")
+    server.wait_for_links(1)
+    eventually(lambda: "there is none yet" in server.http("/status")[1], "the note on the file")
+    server.stop()
+    server = world.start(*flags, "--region", "ue")
+    eventually(lambda: server.http("/readyz")[1].startswith("region changed\nregion_changed: "), "the hold")
+    assert server.http("/readyz")[0] == 503
+    eventually(lambda: not names_itself(server), "Sentinel's refusal")
+    assert 'geolru_problem{code="region_changed"} 1' in server.http("/metrics")[1]
+    assert re.search(r'it was written \d+ ms ago in region "eu"', server.http("/status")[1])
+    assert server.connect()("SET", "key", "value") == "OK"
+    former.stop()
+    eventually(lambda: server.http("/readyz")[0] == 200 and names_itself(server), "the end of the hold")
