@@ -37,6 +37,7 @@ never_joined = [
   'failing_allocations.cpp',
   'failing_system_test.cpp',
   'keeping_test.cpp',
+  'members_disk_test.cpp',
   'scenario_runner.cpp',
   'typed_test.cpp',
 ]
@@ -189,6 +190,7 @@ gossip_tests = files(
   'gossip/versions_test.cpp',
   'gossip/wall_time_test.cpp',
   'gossip/window_test.cpp',
+  'gossip/members_file_test.cpp',
 )
 
 transport_tests = files(
@@ -216,7 +218,6 @@ lib_tests = files(
   'lib/config_test.cpp',
   'lib/convenience_test.cpp',
   'lib/coroutine_test.cpp',
-  'lib/early_answer_test.cpp',
   'lib/eviction_test.cpp',
   'lib/expiry_test.cpp',
   'lib/fetch_test.cpp',
@@ -259,6 +260,8 @@ lib_tests = files(
   'lib/watch_test.cpp',
   'lib/why_test.cpp',
   'lib/write_throttle_test.cpp',
+  'lib/early_answer_test.cpp',
+  'lib/members_disk_test.cpp',
 )
 
 lib_bad_alloc_tests = files(
@@ -281,6 +284,7 @@ sim_tests = files(
   'demo/swarm_test.cpp',
   'demo/trace_test.cpp',
   'demo/unfit_check_test.cpp',
+  'demo/memory_test.cpp',
   'support/scenario_runner.cpp',
 )
 

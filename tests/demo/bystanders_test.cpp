@@ -58,7 +58,7 @@ TEST_CASE_METHOD(Watched, "bystanders: a restored value may go only for a docume
   world.leave(0);
   pass(2s);
   const std::string reason = GENERATE("disk", "age", "unconfirmed", "none");
-  if (reason == "disk") world.lose_snapshot(0);
+  if (reason == "disk") world.lose_disk(0);
   if (reason == "age") pass(41s);
   world.start(0);
   if (reason == "none") {

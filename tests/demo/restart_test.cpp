@@ -466,7 +466,7 @@ TEST_CASE("restart: silent seeds keep a withholding member from becoming warm", 
   r.close(0);
   r.erase_on(1);
   const bool has_snapshot = GENERATE(false, true);
-  if (!has_snapshot) r.world.lose_snapshot(0);
+  if (!has_snapshot) r.world.lose_disk(0);
   r.silence_from(1);
   r.start({0}, 30s);
   CHECK(r.is_warm(0) == !has_snapshot);

@@ -141,6 +141,7 @@ void Nemesis::stop(NodeId node, bool politely) {
   if (!world_.in_service(node)) return;
   if (politely) {
     world_.happened(world_.name(node) + " leaves");
+    if (world_.spec(node).saves_snapshots && disks_.chance(100)) world_.fill_disk(node);
     world_.leave(node);
   } else {
     world_.happened(world_.name(node) + " crashes");
@@ -148,10 +149,17 @@ void Nemesis::stop(NodeId node, bool politely) {
   }
   timers_.after(Us{1s} + up_to(faults_.down_max), [this, node] {
     if (world_.up(node)) return;
-    if (world_.has_snapshot(node) && random_.chance(50)) world_.lose_snapshot(node);
+    if (world_.spec(node).saves_snapshots) harm_disk(node);
     world_.happened(world_.name(node) + " restarts");
     world_.start(node);
   });
+}
+
+/// Most disks survive. Some vanish, and some come back from a backup.
+void Nemesis::harm_disk(NodeId node) {
+  const bool is_lost = world_.has_snapshot(node) ? random_.chance(50) : disks_.chance(300);
+  if (!is_lost) return;
+  disks_.chance(500) ? world_.lose_disk(node) : world_.restore_backup(node, disks_.next());
 }
 
 void Nemesis::shut_down_all() {

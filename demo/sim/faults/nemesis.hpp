@@ -38,6 +38,7 @@ class Nemesis {
   void cut(bool both_ways);
   void cut_region();
   void stop(NodeId node, bool politely);
+  void harm_disk(NodeId node);
   void shut_down_all();
   void lose_zone();
   void deploy_to_next_node();
@@ -61,6 +62,7 @@ class Nemesis {
   World& world_;
   const Faults faults_;
   Random random_;
+  Random disks_{faults_.seed ^ 0xd15c};
   Timers timers_{world_.events()};  // heal() cancels all that is scheduled.
   Tally tally_;                     // In the order of `kinds`.
 };

@@ -68,6 +68,15 @@ class Site {
     world.start(node);
     await_whole_regions(world);
   }
+  /// Stops all members of a region at once, and starts them again.
+  void restart_region(std::size_t region, bool crashes) {
+    world.happened(world.regions()[region] + (crashes ? " crashes" : " stops") + " as a whole");
+    const std::vector<NodeId> members = members_of(region);
+    for (const NodeId node : members) crashes ? world.crash(node) : world.leave(node);
+    world.pass(1'001ms);
+    for (const NodeId node : members) world.start(node);
+    world.pass(10s);
+  }
   [[nodiscard]] CheckOutcome outcome() const { return {transcript_.hash(), checked_}; }
 
   World world;
@@ -152,20 +161,23 @@ CheckOutcome check_long_cut(std::uint64_t seed, std::ostream* out) {
   world.pass(1s);
   for (unsigned i = 0; i < erased; ++i) world.erase(site.any_member(0), Site::session(i));
   world.pass(gossip::timing::member_lifetime + 10s);
+  const bool restarts_together = faults.snapshots != 0 && random.chance(667);
+  const bool crashes = restarts_together && random.chance(500);
   // Each new node has only its neighbours as seeds, so no silent seed hints at the other region.
   for (NodeId node = 0; node < world.size(); node += 2) {
     NodeSpec spec = world.spec(node);
     spec.seeds = {world.spec(node == 0 ? 2 : 0).address};
     world.deploy(node, spec);
-    site.restart(node);
+    if (!restarts_together) site.restart(node);
   }
+  if (restarts_together) site.restart_region(0, crashes);
   site.write_pages(0, 300);
   world.pass(3s);
   for (NodeId node = 0; node < world.size(); node += 2) site.expect_problem(node, "region_behind");
   world.happened("heal r0");
   world.reconnect(0);
   world.pass(90s);
-  site.expect_sessions(1, 0, erased, false);
+  if (!crashes) site.expect_sessions(1, 0, erased, false);  // A crash loses the erases that never left.
   site.expect_sessions(1, erased, sessions);
   return site.outcome();
 }

@@ -151,9 +151,10 @@ void World::start(NodeId id) {
   begin_wall(id);
   node.wake_at = Us::max();
   node.leaving = false;
-  restore_snapshot(id, options);
+  read_disk(id, options);
   if (!follows(id) && !up(id)) members_up_.insert(std::ranges::lower_bound(members_up_, id), id);
   node.engine = gossip::Engine::make(options, node.process->store, now_at(id));
+  update_members_file(id);
   for (Watcher* w : watchers_of(id)) w->started(id);
   while_up(id, options_.sweep_every, [this, id] { keep_up(id); });
   drain(id);

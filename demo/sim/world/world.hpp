@@ -104,7 +104,7 @@ class Watcher {
   virtual void wall_set(NodeId) {}        ///< Its wall time begins anew at the system's clock.
   virtual void started(NodeId) {}
   virtual void lost_slot(NodeId) {}      ///< Its store has lost a slot, as by a bug, and has told nobody.
-  virtual void lost_snapshot(NodeId) {}  ///< Its disk has failed while it was down.
+  virtual void lost_snapshot(NodeId) {}  ///< Its disk was replaced while it was down.
   virtual void claims(NodeId, KeyHash, gossip::ClaimId) {}  ///< The node asks for the lease on loading a key.
   virtual void ends_claim(NodeId, KeyHash, gossip::ClaimId, const gossip::LoadResult&) {}
   virtual void delegates(NodeId, gossip::CallId, const gossip::Errand&) {
@@ -174,10 +174,13 @@ class World : private Hosts {
     store(node).lose(hash);
     for (Watcher* watcher : watchers_) watcher->lost_slot(node);
   }
-  void lose_snapshot(NodeId node) {
-    nodes_[node]->snapshot.clear();
-    for (Watcher* watcher : watchers_) watcher->lost_snapshot(node);
-  }
+  /// Leaves the node no room for its next snapshot.
+  void fill_disk(NodeId node) { nodes_[node]->disk.is_full = true; }
+  /// Gives a node that is down an empty disk.
+  void lose_disk(NodeId node);
+  /// Gives a node that is down a backup of its disk, which was taken just after an earlier run had ended. A backup
+  /// has no snapshot.
+  void restore_backup(NodeId node, std::uint64_t choice);
   /// Nothing reaches the node, and it does nothing, until then.
   void pause(NodeId node, Us until);
   /// Ends all pauses.
@@ -239,7 +242,11 @@ class World : private Hosts {
   [[nodiscard]] bool awake(NodeId node) const { return up(node) && !paused(node); }
   [[nodiscard]] bool in_service(NodeId node) const { return awake(node) && !leaving(node); }
   [[nodiscard]] bool leaving(NodeId node) const { return nodes_[node]->leaving; }
-  [[nodiscard]] bool has_snapshot(NodeId node) const { return !nodes_[node]->snapshot.empty(); }
+  [[nodiscard]] bool has_snapshot(NodeId node) const { return !nodes_[node]->disk.snapshot.empty(); }
+  /// Returns what the node's file "members" says, unless it has none.
+  [[nodiscard]] std::optional<gossip::Remembered> remembered(NodeId node) const;
+  /// Returns true if the node's latest run has closed without room for a snapshot.
+  [[nodiscard]] bool has_failed_to_save(NodeId node) const { return nodes_[node]->disk.has_failed; }
   [[nodiscard]] bool was_restored(NodeId node) const { return nodes_[node]->was_restored; }
   [[nodiscard]] bool paused(NodeId node) const { return nodes_[node]->paused_until > now(); }
   /// Whether it has been paused at any moment after `since`.
@@ -293,13 +300,20 @@ class World : private Hosts {
     std::string key;
     Us began;
   };
+  /// The files in a node's `snapshot_dir`. An empty one does not exist.
+  struct Disk {
+    std::string snapshot, members;
+    Us members_due{0};
+    std::vector<std::string> backups;  // The file "members" at each start.
+    bool is_full = false, has_failed = false;
+  };
   struct Node {
     NodeSpec spec;
     std::optional<NodeSpec> next_spec;
     std::size_t region = 0;
     std::uint32_t incarnation = 0;
     bool leaving = false;
-    std::string snapshot;  // The file on the node's disk, or empty.
+    Disk disk;
     bool was_restored = false;
     std::unique_ptr<Process> process;
     std::map<LoadId, UnderWay> loads;  // of the store
@@ -347,8 +361,10 @@ class World : private Hosts {
   void keep_up(NodeId node);
   void note_write(NodeId node, Write write, const crdt::Written& written);
   void note_erase(NodeId node, const std::string& key, KeyHash erased, const crdt::Written& written);
+  void update_members_file(NodeId node);
   void save_snapshot(NodeId node, std::string_view cluster);
-  void restore_snapshot(NodeId node, gossip::EngineOptions& options);
+  void read_disk(NodeId node, gossip::EngineOptions& options);
+  void restore_snapshot(NodeId node, const std::string& snapshot, gossip::EngineOptions& options);
 
   WorldOptions options_;
   std::uint64_t hash_seed_;

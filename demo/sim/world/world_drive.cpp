@@ -148,6 +148,7 @@ void World::keep_up(NodeId id) {
     check_clock(id);
     if (node.engine->has_output()) drain(id);
     node.process->store.sweep(slots_per_sweep, wall(id));
+    update_members_file(id);
     for (Watcher* w : watchers_of(id)) w->stepped(id);
   }
   while_up(id, options_.sweep_every, [this, id] { keep_up(id); });
