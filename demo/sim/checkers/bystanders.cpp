@@ -68,7 +68,7 @@ void Bystanders::use() {
 
 void Bystanders::confirm(NodeId node, const std::string& key, const Stamp& set) {
   if (faults_.bystanders == 0) return;
-  const bool is_healthy = is_heard_of(set.origin);
+  const bool is_healthy = is_heard_of(set.origin) || is_remembered(node);
   callers_.confirm(node, set, [this, hash = world_.hash(key), set, is_healthy](bool is_confirmed) {
     if (is_confirmed && is_healthy) watch(hash, set);
     if (is_confirmed && !is_healthy) ++unheard_of_;
@@ -81,6 +81,19 @@ bool Bystanders::is_heard_of(Origin member) const {
   return std::ranges::any_of(world_.members_up(), [&](NodeId node) {
     return std::ranges::any_of(world_.engine(node).members(world_.now_at(node)), is_it);
   });
+}
+
+/// Returns whether other members run, and each has this one or its region in its file "members". A small reserve would
+/// soon be half full, which ends the wait for a neighbour.
+bool Bystanders::is_remembered(NodeId node) const {
+  const std::optional<gossip::Remembered> own = world_.remembered(node);
+  const auto remembers = [&](NodeId other) {
+    const std::optional<gossip::Remembered> file = world_.remembered(other);
+    return other == node ||
+           (file && (file->regions.contains(own->region) || file->neighbours.contains(own->identity)));
+  };
+  return own && faults_.reserve_bytes >= std::size_t{1} << 20 && world_.members_up().size() > 1 &&
+         std::ranges::all_of(world_.members_up(), remembers);
 }
 
 void Bystanders::watch(KeyHash hash, const Stamp& stamp) {
@@ -250,20 +263,44 @@ bool Bystanders::lose_holder(NodeId node, Watch& watch, std::optional<Fate> reas
   return watch.holders.empty() && end(*reason);
 }
 
+/// Returns whether a member's first run has closed without room for a snapshot, while another has all its writes.
+bool Bystanders::is_replaceable(NodeId node) const {
+  if (!world_.has_failed_to_save(node) || world_.incarnations(node) != 1 || followers_.were_clocks_wrong())
+    return false;
+  const Origin run = world_.store(node).self();
+  const Hlc needed = std::max(world_.store(node).newest(run), Hlc::at(world_.wall(node) - 30s));
+  for (NodeId other = 0; other < world_.size(); ++other) {
+    if (other == node || (!world_.up(other) && !world_.has_snapshot(other))) continue;
+    const crdt::Stamps watermarks =
+        world_.up(other) ? world_.engine(other).watermarks() : saved_watermarks_.at(other);
+    if (crdt::find_stamp(watermarks, run) >= needed) return true;
+  }
+  return false;
+}
+
 /// A holder that has saved a snapshot stays a holder while it is down.
 void Bystanders::crashing(NodeId node) {
   if (faults_.bystanders == 0) return;
   look(node);
+  if (standing_in_.erase(node) != 0) has_run_vanished_ = true;
   if (world_.has_snapshot(node)) return;
-  has_run_vanished_ = true;
+  if (is_replaceable(node)) {
+    standing_in_.insert(node);
+  } else {
+    has_run_vanished_ = true;
+  }
   end_if([&](Watch& watch) { return watch.holders.contains(node) && lose_holder(node, watch, crashed); });
 }
 
 void Bystanders::saved(NodeId node, const gossip::SavedState& state) {
   loadable_[node] = {state.closed.ms() - faults_.max_drift, world_.wall(node) + world_.snapshot_max_age()};
+  saved_watermarks_[node] = state.watermarks;
 }
 
-void Bystanders::lost_snapshot(NodeId node) { loadable_[node] = {}; }
+void Bystanders::lost_snapshot(NodeId node) {
+  loadable_[node] = {};
+  standing_in_.erase(node);
+}
 
 void Bystanders::started(NodeId node) {
   views_[node] = view_of(node);
@@ -271,7 +308,8 @@ void Bystanders::started(NodeId node) {
   started_at_[node] = world_.now();
   const auto [from, until] = loadable_[node];
   const bool must_load = from <= world_.wall(node) && world_.wall(node) <= until;
-  has_run_vanished_ = has_run_vanished_ || (!must_load && world_.incarnations(node) > 1);
+  const bool stands_in = standing_in_.contains(node) && !followers_.were_clocks_wrong();
+  has_run_vanished_ = has_run_vanished_ || (!must_load && !stands_in && world_.incarnations(node) > 1);
   end_if([&](Watch& watch) {
     if (!watch.holders.contains(node) || note_holder(node, watch)) return false;
     return lose_holder(node, watch, must_load ? reason_for_loss(node, watch) : snapshot_lost);

@@ -1,8 +1,8 @@
 // demo/sim/checkers/bystanders.hpp – checks that faults and repairs destroy no data without need. Not thread-safe.
 //
-// A bystander is a key whose last write is a confirmed set of a member that another member had heard of. It
-// is watched until it expires, is set again or is lost, and each loss needs an excuse with evidence about that
-// key. There are two ways to lose it:
+// A bystander is a key whose last write is a confirmed set of a member that another member had heard of, or
+// that all others remember. It is watched until it expires, is set again or is lost, and each loss needs an
+// excuse with evidence about that key. There are two ways to lose it:
 //
 //   A newer record   Every newer record of the key, of its tag or of the clear must stand for a call that may
 //                    beat the set. This holds on nodes of any size.
@@ -12,6 +12,7 @@
 
 #include <array>
 #include <map>
+#include <set>
 
 #include "demo/sim/checkers/checker.hpp"
 #include "demo/sim/faults/faults.hpp"
@@ -81,6 +82,8 @@ class Bystanders final : public RuleChecker {
   void lost_snapshot(NodeId node) override;
 
   [[nodiscard]] bool is_heard_of(Origin member) const;
+  [[nodiscard]] bool is_remembered(NodeId node) const;
+  [[nodiscard]] bool is_replaceable(NodeId node) const;
   void use();
   void watch(KeyHash hash, const Stamp& stamp);
   [[nodiscard]] Fate fate_by(const Write& record, const Write& set) const;
@@ -110,6 +113,8 @@ class Bystanders final : public RuleChecker {
   std::map<NodeId, std::pair<WallMs, WallMs>>
       loadable_;  // The period in which a snapshot must yield all values.
   std::map<NodeId, Us> started_at_;
+  std::map<NodeId, crdt::Stamps> saved_watermarks_;
+  std::set<NodeId> standing_in_;  // These must answer for their first runs, which had no room for a snapshot.
   bool has_run_vanished_ =
       false;  // A member has lost its data, so the snapshots that await it may stay unconfirmed.
   std::uint64_t watched_ = 0, held_ = 0, unheard_of_ = 0;
