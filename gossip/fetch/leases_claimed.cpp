@@ -1,4 +1,5 @@
 // gossip/fetch/leases_claimed.cpp – requests the value or the lease from a key's owner before a load.
+#include <algorithm>
 #include <utility>
 
 #include "gossip/fetch/lateness.hpp"
@@ -150,6 +151,13 @@ void Leases::take_answer(Now now, LinkId from, const Claim& answer) {
   if (it == claiming_.end() || it->second.owner != from) {
     // This node no longer waits for an answer from that owner, so give back any lease that the owner granted.
     if (answer.kind == Claim::Kind::granted) release_lease(now, hash, from);
+    if (answer.kind != Claim::Kind::queued || it == claiming_.end() || it->second.has_lease()) return;
+    // An owner that seemed silent has only paused, and its load still runs. The next owner would grant a second one.
+    Claiming& claim = it->second;
+    const auto rank = static_cast<std::size_t>(std::ranges::find(claim.order, from) - claim.order.begin());
+    if (rank >= claim.next) return;
+    claim.next = rank;
+    request_lease(now, hash, claim);
     return;
   }
   Claiming& claim = it->second;

@@ -103,6 +103,24 @@ TEST_CASE("late: a claim does not take its own node's pause for the owner's sile
   }
 }
 
+// Swarm seed 695185558.
+TEST_CASE("late: a claim returns to an owner whose pause ends before the next one has granted", "[fetch]") {
+  PausedNeighbour region;
+  region.claim(*region.nodes[1], 2ms);
+  for (const std::size_t waiter : {0U, 2U}) region.claim(*region.nodes[waiter], 2ms);
+  region.wires.run(10ms);
+  region.wires.freeze(*region.nodes[1]);
+  region.wires.run(210ms);
+  region.wires.freeze(*region.nodes[1], false);
+  region.wires.run(500ms);
+  for (const std::size_t waiter : {0U, 2U}) CHECK(region.nodes[waiter]->claimed.empty());
+  region.wires.set(*region.nodes[1], region.key_of(*region.nodes[1]), "loaded");
+  region.wires.end_claim(*region.nodes[1], region.key_of(*region.nodes[1]));
+  region.wires.run(10ms);
+  for (const std::size_t waiter : {0U, 2U})
+    CHECK(region.nodes[waiter]->claimed.at(0).answer == Claimed::Answer::found);
+}
+
 TEST_CASE("late: a miss waits for a silent neighbour that may have the only copy", "[fetch]") {
   FetchRequest request{.is_precious = false};
   std::size_t copies = 2;
