@@ -38,7 +38,7 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
     // An emptied store forgets any stub, like one without peers, until it is told what to keep.
     replication_.replica.start_from_nothing();
     replication_.replica.completeness().give_up();
-    replication_.backlog.update_acknowledged(now);
+    replication_.backlog.start_from_nothing(now);
     replication_.transfers.clear();
     replication_.catch_up_client.start_from_nothing();
     replication_.restoration.start_from_nothing();

@@ -115,6 +115,30 @@ TEST_CASE_METHOD(History, "forgetting: a whole region leaves, and starts again b
   expect_no_loss(holder);
 }
 
+// Seed 695186043. A peer that linked meanwhile had to resync with the member, which could confirm none of its values.
+TEST_CASE_METHOD(History, "forgetting: an emptied member forgets nothing before its new copy covers it",
+                 "[backlog]") {
+  Node& writer = wires.add(in_region("b", roomy()));
+  Node& emptied = wires.add(joining({&writer}, small("a")));
+  run(5s);
+  for (int i = 0; i < 6; ++i) erase_many(writer);
+  run(30s);
+  REQUIRE_FALSE(horizon(emptied, writer).is_zero());
+  wires.latency = 20ms;
+  emptied.wall_offset = -20s;
+  wires.act(emptied, [](Engine& engine, Now now) { engine.wake(now); });
+  emptied.wall_offset = 0s;
+  REQUIRE(emptied.stats().lives_from_nothing == 1);
+  bool has_forgotten = false;
+  REQUIRE(wires.run_until([&] {
+    if (!closed_at(emptied, writer.origin()).is_zero()) return true;
+    emptied.store->sweep(10'000, wires.wall(emptied));
+    has_forgotten = has_forgotten || !horizon(emptied, writer).is_zero();
+    return false;
+  }));
+  CHECK_FALSE(has_forgotten);
+}
+
 // Seed 732921710.
 TEST_CASE_METHOD(History, "forgetting: a second partition begins before one writer's replay", "[backlog]") {
   Node& holder = wires.add(in_region("b"));

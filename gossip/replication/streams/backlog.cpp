@@ -67,6 +67,13 @@ void Backlog::note_strangers(Now now) {
     search_.reset();
 }
 
+void Backlog::start_from_nothing(Now now) {
+  tables_.assign(1, {});
+  acknowledged_ = std::make_shared<Stamps>();
+  provisional_.reset();
+  update_acknowledged(now);
+}
+
 void Backlog::on_link_lost(Now now, const Link& link) {
   if (link.is_near() || !digests_.has_heard(link)) return;
   if (now.steady - link.activity.needed_at() < timing::unneeded_max) unsettled_at_ = now.steady;
