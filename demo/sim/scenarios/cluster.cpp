@@ -199,6 +199,10 @@ void Cluster::loses_and_repairs(unsigned slots) {
     if (!world_.await(timeout, 1s, is_back) && lost.as_of > world_.highest_gc_horizon())
       checker_.fail("Audit", loss.node, "a slot that was lost is not found");
     slots_repaired_ += is_back() ? 1 : 0;
+    // A GC horizon has passed the version meanwhile, but perhaps not the later stamp of a backdated record. No audit
+    // can then tell the loss from forgetting, so a new write takes the record's place.
+    if (!is_back() && lost.as_of != lost.stamp.hlc)
+      world_.erase(loss.node, checker_.history().name(lost.hash));
   }
 }
 
