@@ -84,8 +84,11 @@ TEST_CASE("swarm: a write that has arrived and was safely forgotten counts as in
   REQUIRE(outcome.ok);
 }
 
-TEST_CASE("swarm: a member that lists nobody has declined its follower", "[sim][campaign]") {
-  const Outcome outcome = run(Faults::quick(966433440));
+TEST_CASE("swarm: quick seeds that a checker has misjudged", "[sim][campaign]") {
+  const std::uint64_t seed = GENERATE(966433440ull,   // A member declined a follower by listing nobody.
+                                      695185762ull,   // A new member had caught up only from another new one.
+                                      695186036ull);  // A GC horizon passed a backdated slot that was lost.
+  const Outcome outcome = run(Faults::quick(seed));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }

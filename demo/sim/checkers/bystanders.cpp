@@ -166,7 +166,7 @@ std::optional<Bystanders::Fate> Bystanders::fate_by(const FollowerWrites::Call& 
 Bystanders::View Bystanders::view_of(NodeId node) const {
   const gossip::Engine& engine = world_.engine(node);
   return {world_.now(), engine.stats().values_dropped_by_resync, engine.stats().lives_from_nothing,
-          engine.gauges().withheld_up_to, engine.watermarks().size() > 1};
+          engine.gauges().withheld_up_to, engine.watermarks()};
 }
 
 /// Looks in the very step of each event that may excuse a loss, so that the event excuses no later loss.
@@ -234,15 +234,17 @@ std::optional<Bystanders::Fate> Bystanders::reason_for_loss(NodeId node, const W
   return std::nullopt;
 }
 
-/// A new member has no watermarks before its first copy ends. If it continues that copy by a resync with another
-/// peer, it cannot keep what only the first peer has. That is no loss while some member still has the value.
+/// A new member has no watermark of the set's writer before its first copy ends, even if it has caught up from a
+/// member that is new too. If it continues that copy by a resync with another peer, it cannot keep what only the first
+/// peer has. That is no loss while some member still has the value.
 bool Bystanders::has_changed_source(NodeId node, const Write& set) const {
   const auto has_value = [&](NodeId other) {
     const auto held = world_.store(other).peek(set.hash);
     return held && held->block && held->meta.version() == set.version();
   };
   const View& before = views_.at(node);
-  return !before.has_watermarks && before.dropped_by_resync != view_of(node).dropped_by_resync &&
+  return crdt::find_stamp(before.watermarks, set.stamp.origin).is_zero() &&
+         before.dropped_by_resync != view_of(node).dropped_by_resync &&
          std::ranges::any_of(world_.members_up(), has_value);
 }
 

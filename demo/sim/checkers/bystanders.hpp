@@ -70,7 +70,7 @@ class Bystanders final : public RuleChecker {
     Us looked_at{};
     std::uint64_t dropped_by_resync = 0, lives_from_nothing = 0;
     Hlc withheld_up_to;
-    bool has_watermarks = false;  // Of other origins.
+    crdt::Stamps watermarks;
   };
 
   void wrote(NodeId node, const Write& write) override;
