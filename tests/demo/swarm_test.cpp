@@ -85,8 +85,9 @@ TEST_CASE("swarm: a write that has arrived and was safely forgotten counts as in
 }
 
 TEST_CASE("swarm: quick seeds that a checker has misjudged", "[sim][campaign]") {
-  const std::uint64_t seed = GENERATE(966433440ull,   // A member declined a follower by listing nobody.
-                                      695185762ull,   // A new member had caught up only from another new one.
+  const std::uint64_t seed = GENERATE(966433440ull,  // A member declined a follower by listing nobody.
+                                      695185762ull,  // A new member had caught up only from another new one.
+                                      807189548ull,  // All clocks stayed ahead, so a lost slot expired early.
                                       695186036ull);  // A GC horizon passed a backdated slot that was lost.
   const Outcome outcome = run(Faults::quick(seed));
   INFO(outcome.problem);

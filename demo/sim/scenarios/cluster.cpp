@@ -155,11 +155,12 @@ std::vector<NodeId> Cluster::quarantined() {
 /// is outvoted neither audits nor is audited.
 std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
   const Hlc gc_horizon = world_.highest_gc_horizon();
-  const WallMs until = world_.true_wall() + std::chrono::ceil<Ms>(time);
   std::vector<Loss> losses;
   std::vector<NodeId> auditors = world_.members_up();
   std::erase_if(auditors, [this](NodeId node) { return checker_.is_outvoted(node); });
   for (const NodeId node : auditors) {
+    // All nodes may have kept a clock that is ahead, by which their slots expire.
+    const WallMs until = std::max(world_.true_wall(), world_.wall(node)) + std::chrono::ceil<Ms>(time);
     world_.store(node).for_each([&](const crdt::Outgoing& slot) {
       const bool is_covered =
           slot.meta.stamp.hlc <= crdt::find_stamp(world_.engine(node).watermarks(), slot.meta.stamp.origin);
