@@ -86,12 +86,12 @@ struct Disks {
     world.pass(time);
   }
   /// Restarts a member in another region.
-  void move(NodeId node, const std::string& region) {
+  void move(NodeId node, const std::string& region, Us time = 10s) {
     NodeSpec spec = world.spec(node);
     spec.region = region;
     world.deploy(node, spec);
     stop({node});
-    start({node});
+    start({node}, time);
   }
   Health health(NodeId node) { return world.engine(node).health(world.now_at(node)); }
   std::string problem(NodeId node, const std::string& code) {
@@ -309,7 +309,11 @@ TEST_CASE("memory: a rollback ends the hold, and a second typo does not", "[sim]
   test.move(0, "A");
   test.move(0, "aa");
   CHECK_THAT(test.problem(0, "region_changed"), Catch::Contains("former region \"a\""));
-  test.move(0, "a");
+  test.isolate({0});  // A warm neighbour would end the hold too.
+  test.move(0, "a", 1s);
+  CHECK_FALSE(test.world.remembered(0)->move);
+  test.world.network().heal_all();
+  test.world.pass(10s);
   CHECK(test.health(0).warm);
 }
 
