@@ -225,3 +225,12 @@ def test_a_lasting_member_raises_its_limit_of_open_files(site, stack):  # noqa: 
 def test_a_free_threaded_python_is_refused_with_the_reason():
     assert "ImportError: geolru cannot run in a free-threaded" in run(
         [sys.executable, "-c", "import sys; sys.abiflags = 't'; import geolru"])[2]
+
+
+def test_after_a_crash_a_lasting_member_takes_the_directory_that_was_used_last(tmp_path):
+    for number, written_at in enumerate((100, 300, 200)):
+        (tmp_path / str(number)).mkdir()
+        (tmp_path / str(number) / "members").touch()
+        os.utime(tmp_path / str(number) / "members", (written_at, written_at))
+    chosen = geolru._snapshots.open_in_free_directory(os.path.basename, bytes(tmp_path), prefers_newest=True)
+    assert chosen == b"1"
