@@ -135,8 +135,8 @@ void SnapshotDir::restrict_access() const {
 }
 
 /// Returns true if something of this name exists that no cache has written, as far as this user can tell. A
-/// snapshot gets its name only when it is complete, but a kill or a power cut can leave the other two files empty or
-/// filled with zeros.
+/// snapshot gets its name only when it is complete, but a kill or a power cut can leave the other two files empty
+/// or filled with zeros.
 bool SnapshotDir::is_foreign(const char* name) const {
   struct stat status {};
   if (::fstatat(directory_.get(), name, &status, AT_SYMLINK_NOFOLLOW) != 0) return false;
@@ -294,8 +294,8 @@ void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
       const std::uint64_t values = write_aside(store, close_origin(), now, report);
       if (!publish()) throw Outdated{};
       is_saved = true;
-      members_
-          .void_run();  // An older release may load and delete the snapshot, and leave that file as it is.
+      // After a rollback, an older release would consume the snapshot without voiding the run.
+      members_.void_run();
       // The server's exit code depends on the first word of this line.
       log(Severity::info, "saved ", values, " entries in a snapshot in ", Quoted{path_});
     } catch (const Outdated&) {
