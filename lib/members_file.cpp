@@ -139,6 +139,12 @@ void MembersFile::write_last(gossip::Remembered last) noexcept {
   state_->note_change();
 }
 
+void MembersFile::write_again() noexcept {
+  if (!thread_.joinable()) return;
+  const crdt::Lock lock{state_->mutex};
+  state_->note_change();
+}
+
 void MembersFile::void_run() noexcept {
   if (!thread_.joinable()) return;
   const crdt::Lock lock{state_->mutex};

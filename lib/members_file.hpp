@@ -38,6 +38,8 @@ class MembersFile {
   void stop_following() noexcept;
   /// Ends the periodic writes, and has `last` written.
   void write_last(gossip::Remembered last) noexcept;
+  /// Has the last content written once more.
+  void write_again() noexcept;
   /// Ends the periodic writes, and has the run removed from the file, so that no later run stands in for it.
   void void_run() noexcept;
   /// Waits until the file is written, but only until a second after the last call that changed it.

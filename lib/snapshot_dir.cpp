@@ -170,6 +170,19 @@ void SnapshotDir::remove_snapshot() const {
 
 // -- Starting ----------------------------------------------------------------------------------------
 
+/// Returns true if the directory has changed well after the last write of the file "members". Every start changes it, so
+/// an older release may then have run here, and the file's run is not the last one.
+bool SnapshotDir::has_changed_after_members() const {
+  const auto modified = [](const struct stat& status) {
+    return std::chrono::seconds{status.st_mtim.tv_sec} + std::chrono::nanoseconds{status.st_mtim.tv_nsec};
+  };
+  struct stat directory {
+  }, file{};
+  return ::fstat(directory_.get(), &directory) == 0 &&
+         ::fstatat(directory_.get(), MembersFile::name, &file, AT_SYMLINK_NOFOLLOW) == 0 &&
+         modified(directory) - modified(file) > gossip::Remembered::interval;
+}
+
 /// Reports now whatever would keep `save` from writing a snapshot, and what an earlier run has left unfinished.
 /// Then counts this start as an interrupted load, until "snapshot.tmp" is deleted. Returns the previous count.
 off_t SnapshotDir::mark_load() {
@@ -232,7 +245,7 @@ std::optional<gossip::snapshot::Restored> SnapshotDir::load(crdt::EngineStore& s
 }
 
 /// Reads the file "members", and keeps it open for this run. No failure keeps the member from starting.
-void SnapshotDir::recall_members(bool had_snapshot, crdt::WallMs now, crdt::Ms max_drift,
+void SnapshotDir::recall_members(bool is_run_void, crdt::WallMs now, crdt::Ms max_drift,
                                  gossip::EngineOptions& engine) {
   const auto do_without = [&](std::string_view why) {
     log(Severity::warning, "members file: ", Quoted{path_ + "/" + MembersFile::name},
@@ -247,7 +260,7 @@ void SnapshotDir::recall_members(bool had_snapshot, crdt::WallMs now, crdt::Ms m
     if (status.st_uid != ::geteuid()) return do_without("it belongs to another user");
     std::string bytes(gossip::snapshot::members_bytes_max, '\0');
     bytes.resize(read_fully(file.get(), bytes.data(), bytes.size()));
-    log_.push_back(gossip::snapshot::recall(bytes, had_snapshot, now, max_drift, engine));
+    log_.push_back(gossip::snapshot::recall(bytes, is_run_void, now, max_drift, engine));
     members_.adopt(std::move(file));
   } catch (const std::system_error& failure) {
     do_without(failure.what());
@@ -258,6 +271,7 @@ void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::En
                           const Report& report) {
   if (!directory_) return;
   engine.saves_store = true;
+  const bool may_have_run_since = has_changed_after_members();
   const off_t interrupted = mark_load();
   const bool has_snapshot = exists_in(directory_.get(), snapshot_name) && !is_foreign(snapshot_name);
   auto restored = has_snapshot ? load(store, now, engine.restart, interrupted, report) : std::nullopt;
@@ -279,7 +293,14 @@ void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::En
     if (engine.identity == 0) engine.identity = restored->state.identity;
     engine.restart.restored = std::move(restored->state);
   }
-  if (store.options().replicated) recall_members(has_snapshot, now, store.options().max_drift, engine);
+  // A snapshot speaks for its run itself, and this start has deleted the snapshot on purpose.
+  if (store.options().replicated)
+    recall_members(has_snapshot || may_have_run_since, now, store.options().max_drift, engine);
+  if (may_have_run_since && !has_snapshot && engine.restart.remembered) {
+    log(Severity::info,
+        "members file: the directory has changed since, perhaps by an older release, so this member "
+        "cannot answer for its last run");
+  }
   if (engine.identity == 0) engine.identity = draw_unique();
 }
 
@@ -294,7 +315,7 @@ void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
       const std::uint64_t values = write_aside(store, close_origin(), now, report);
       if (!publish()) throw Outdated{};
       is_saved = true;
-      // After a rollback, an older release would consume the snapshot without voiding the run.
+      // Whoever deletes the snapshot does so on purpose, so nobody may stand in for this run then.
       members_.void_run();
       // The server's exit code depends on the first word of this line.
       log(Severity::info, "saved ", values, " entries in a snapshot in ", Quoted{path_});
@@ -311,6 +332,7 @@ void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
   if (has_aside_) ::unlinkat(directory_.get(), aside_name, 0);
   if (!is_saved && !exists_in(directory_.get(), snapshot_name))
     std::ignore = open_file(aside_name, O_WRONLY | O_CREAT | O_EXCL);
+  if (!is_saved) members_.write_again();  // It must not be older than these changes of the directory.
   unlock();
 }
 

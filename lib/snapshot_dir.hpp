@@ -65,8 +65,9 @@ class SnapshotDir {
   void unlock() const noexcept;
   void restrict_access() const;
   [[nodiscard]] bool is_foreign(const char* name) const;
+  [[nodiscard]] bool has_changed_after_members() const;
   [[nodiscard]] off_t mark_load();
-  void recall_members(bool had_snapshot, crdt::WallMs now, crdt::Ms max_drift, gossip::EngineOptions& engine);
+  void recall_members(bool is_run_void, crdt::WallMs now, crdt::Ms max_drift, gossip::EngineOptions& engine);
   [[nodiscard]] FileDescriptor open_file(const char* name, int flags) const;
   [[nodiscard]] std::optional<gossip::snapshot::Restored> load(crdt::EngineStore& store, crdt::WallMs now,
                                                                const gossip::RestartOptions& restart,

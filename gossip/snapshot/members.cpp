@@ -123,14 +123,13 @@ Remembered read_members(std::string_view file) {
   return remembered;
 }
 
-Log recall(std::string_view file, bool had_snapshot, WallMs now, Ms max_drift, EngineOptions& options) {
+Log recall(std::string_view file, bool is_run_void, WallMs now, Ms max_drift, EngineOptions& options) {
   if (file.empty())
     return {Severity::info, "members file: there is none yet, so this member remembers no earlier run"};
   try {
     Remembered remembered = read_members(file);
     check_is_own(remembered, now, max_drift, options);
-    // The snapshot speaks for its run, and this start has deleted the snapshot on purpose.
-    if (had_snapshot) remembered.run.reset();
+    if (is_run_void) remembered.run.reset();
     const Words line{"members file: it was written ",
                      std::max(now - remembered.at, Ms{0}),
                      " ago in region ",

@@ -20,9 +20,9 @@ inline constexpr std::size_t members_bytes_max = 32 * 1024;
 [[nodiscard]] Remembered read_members(std::string_view file);
 
 /// Passes the content of `file` to the member that starts with `options`, unless the member must ignore it. `file` is
-/// empty if there is none. `had_snapshot` says that a snapshot was found, whether or not it was usable. Returns a line
-/// for the log.
-[[nodiscard]] Log recall(std::string_view file, bool had_snapshot, WallMs now, Ms max_drift,
+/// empty if there is none. `is_run_void` says that nobody may stand in for the file's run. Returns a line for the
+/// log.
+[[nodiscard]] Log recall(std::string_view file, bool is_run_void, WallMs now, Ms max_drift,
                          EngineOptions& options);
 
 }  // namespace geolru::gossip::snapshot

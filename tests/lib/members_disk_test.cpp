@@ -5,6 +5,7 @@
 #include <atomic>
 #include <fstream>
 
+#include "gossip/member_engine.hpp"
 #include "gossip/snapshot/members.hpp"
 #include "tests/lib/disk.hpp"
 
@@ -88,6 +89,25 @@ TEST_CASE_METHOD(MemberDisk, "members file: only a run whose save has failed sta
   }
   REQUIRE(has_run() == (end == "fails"));
   if (end == "fails") CHECK_FALSE(gossip::snapshot::read_members(bytes()).run->last_write.value().is_zero());
+}
+
+TEST_CASE_METHOD(MemberDisk, "members file: its run is void if an older release may have run since",
+                 "[lib][net]") {
+  {
+    Cache cache{member()};
+    std::ofstream{file()} << "in the way";
+  }
+  fs::remove(file());
+  const bool has_run_since = GENERATE(false, true);
+  fs::last_write_time(dir(), fs::last_write_time(dir() / "members") + (has_run_since ? 3s : 1s));
+  Options patient = member();
+  patient.connect_timeout = 10min;  // Until then, the member describes its last run.
+  Cache cache{patient};
+  Inspector::loop(cache).with_member([&](gossip::MemberEngine& engine, gossip::Now now) {
+    CHECK(engine.remember(now, false).run.value_or(gossip::Remembered::Run{}).last_write.has_value() !=
+          has_run_since);
+  });
+  if (has_run_since) CHECK(logs("perhaps by an older release"));
 }
 
 TEST_CASE_METHOD(MemberDisk, "members file: a foreign one is left alone, and a damaged one replaced",
