@@ -1,5 +1,6 @@
 #include "lib/members_file.hpp"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -21,6 +22,8 @@ constexpr std::chrono::seconds flush_max{1};
 
 /// Returns 0 or the error number. The thread blocks SIGXFSZ, so a limit on the size of files is only an error.
 int overwrite(int file, std::string_view bytes) {
+  struct stat status {};
+  if (::fstat(file, &status) == 0 && status.st_nlink == 0) return ENOENT;  // Somebody has deleted it.
   const ssize_t written = ::pwrite(file, bytes.data(), bytes.size(), 0);
   if (written < 0) return errno;
   if (std::cmp_less(written, bytes.size())) return ENOSPC;

@@ -249,7 +249,9 @@ void SnapshotDir::recall_members(bool is_run_void, crdt::WallMs now, crdt::Ms ma
                                  gossip::EngineOptions& engine) {
   const auto do_without = [&](std::string_view why) {
     log(Severity::warning, "members file: ", Quoted{path_ + "/" + MembersFile::name},
-        " is left alone, because ", why, ". This member will not remember its cluster across restarts");
+        " is left alone, because ", why,
+        ". This member will not remember its cluster across restarts; move the file away, or check its owner "
+        "and disk");
   };
   if (is_foreign(MembersFile::name))
     return do_without("no cache has written it, or this user cannot read it");

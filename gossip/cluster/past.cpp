@@ -41,8 +41,8 @@ void Past::decide(Now now, bool has_witness) {
   std::string names;
   for (const auto& [name, in_step] : remembered->regions) names += (names.empty() ? "" : ", ") + name;
   outbox_.log(now, Severity::info, Topic::members_file, "decided",
-              "members file: no peer is known to have kept running, so this member awaits the remembered "
-              "regions and neighbours until it hears of them; other regions: ",
+              "members file: no peer is known to have kept running, so the remembered regions and "
+              "neighbours counted as absent unless they were heard; other regions: ",
               names.empty() ? "none" : names, "; neighbours: ", dead);
 }
 

@@ -153,6 +153,8 @@ TEST_CASE_METHOD(MemberDisk, "members file: a failing disk is logged, and so is 
   CHECK(logs("members file: it cannot be written: Input/output error"));
   syncs = Syncs::work;
   CHECK(logs("members file: it is written again"));
+  fs::remove(dir() / "members");
+  CHECK(logs("members file: it cannot be written: No such file"));
 }
 
 }  // namespace
