@@ -21,15 +21,22 @@ bool RegionChange::delays_warmth(Now now) const {
   if (links_.any_established([](const Link& link) { return link.is_near() && link.roles.is_warm(); }))
     return false;
   const std::optional<Remembered::Run>& last_run = options_.restart.remembered->run;
-  return std::ranges::any_of(peers_.running_members(), [&](const Member* member) {
-    return member->region == move_->from && !(last_run && member->origin == last_run->origin) &&
-           peers_.state_of(now, member->origin) != PeerState::unreachable;
+  return std::ranges::any_of(peers_.members_not_replaced(), [&](const Member* member) {
+    if (member->region != move_->from || (last_run && member->origin == last_run->origin)) return false;
+    // A member that has just left may only be restarting, and warmth cannot be taken back.
+    return member->left ? member->stamp.ms() > peers_.lost_before(now)
+                        : peers_.state_of(now, member->origin) != PeerState::unreachable;
   });
 }
 
 void RegionChange::on_tick(Now now) {
   if (delays_warmth(now) && !std::exchange(is_logged_, true))
     outbox_.log(now, Severity::warning, Topic::members_file, "moved", "region_changed: ", describe(now));
+  if (lifecycle_.is_warm() && std::exchange(is_logged_, false)) {
+    outbox_.log(now, Severity::info, Topic::members_file, "settled", "members file: the change from region ",
+                Quoted{move_->from}, " to ", Quoted{options_.region},
+                " is accepted, and this member is warm");
+  }
 }
 
 void RegionChange::add_to(Health& health, Now now) const {

@@ -18,7 +18,7 @@ class RegionChange : Component {
   RegionChange(Context& context, Now now, const Peers& peers, const Lifecycle& lifecycle);
 
   [[nodiscard]] bool delays_warmth(Now now) const;
-  /// Called periodically. Logs the hold when it begins.
+  /// Called periodically. Logs the beginning and the end of the hold.
   void on_tick(Now now);
   void add_to(Health& health, Now now) const;
   /// Returns the change, if the next run must go on with its hold.

@@ -317,6 +317,18 @@ TEST_CASE("memory: a rollback ends the hold, and a second typo does not", "[sim]
   CHECK(test.health(0).warm);
 }
 
+TEST_CASE("memory: the hold outlasts a restart of the former region's last member", "[sim]") {
+  Disks test{"aab"};
+  test.move(0, "A");
+  test.stop({1});
+  test.world.pass(5s);
+  test.start({1}, 30s);
+  CHECK_FALSE(test.health(0).warm);
+  test.stop({1});
+  test.world.pass(10s);
+  CHECK(test.health(0).warm);
+}
+
 TEST_CASE("memory: a renamed region is warm once its last member has moved", "[sim]") {
   Disks test{"aaab"};
   test.move(0, "renamed");
