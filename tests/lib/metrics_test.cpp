@@ -1,6 +1,7 @@
 // tests/lib/metrics_test.cpp – the values and labels of prometheus_text. tests/monitoring checks its format.
 #include <algorithm>
 #include <array>
+#include <sstream>
 
 #include <geolru/metrics.hpp>
 
@@ -28,6 +29,27 @@ TEST_CASE("metrics: every counter is exported with its value", "[lib]") {
         "geolru_capacity_bytes 1048576", "geolru_clock_offset_seconds 0.000",
         "geolru_problem{code=\"refused\"} 0", "# TYPE geolru_entries gauge"})
     CHECK_THAT(text, ContainsSubstring('\n' + std::string{line} + '\n'));
+}
+
+TEST_CASE("metrics: a collector gets exactly the samples of the text", "[lib]") {
+  Cache cache{{.name = "Z\xfcrich \"1\""}};
+  cache.set("key", "value");
+  std::vector<std::string> visited, printed;
+  for_each_sample(cache, [&](const Sample& sample) {
+    visited.emplace_back(sample.name);
+    CHECK_FALSE(sample.help.empty());
+    if (sample.name == "geolru_info") CHECK(sample.labels[0].value == R"(Z\xfcrich "1")");
+    if (sample.name == "geolru_hits_total") CHECK(sample.type == Sample::Type::counter);
+    if (sample.name != "geolru_entries") return;
+    CHECK(sample.type == Sample::Type::gauge);
+    CHECK(sample.value == static_cast<double>(cache.stats().entries));  // No lock is held.
+  });
+  std::istringstream text{prometheus_text(cache)};
+  for (std::string line; std::getline(text, line);) {
+    if (!line.starts_with('#')) printed.push_back(line.substr(0, line.find_first_of("{ ")));
+  }
+  CHECK(visited == printed);
+  CHECK(std::ranges::count(visited, "geolru_problem") > 10);
 }
 
 TEST_CASE("metrics: labels are escaped, and are valid UTF-8", "[lib]") {

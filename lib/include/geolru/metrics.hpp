@@ -1,7 +1,8 @@
-// geolru/metrics.hpp – the statistics and health of a cache in Prometheus' text format. Thread-safe.
+// geolru/metrics.hpp – the statistics and health of a cache, as samples or in Prometheus' text format. Thread-safe.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -24,6 +25,25 @@ struct GaugeInfo {
 
 /// Returns all gauges, to export them beside `counter_names`.
 [[nodiscard]] GEOLRU_API std::span<const GaugeInfo> gauge_table();
+
+/// The current value of one series of a metric. Its strings are valid only during the call that gets it.
+struct Sample {
+  enum class Type : std::uint8_t { counter, gauge };
+  struct Label {
+    std::string_view name;
+    std::string_view value;  ///< Valid UTF-8. Any other byte of the user's text appears as `\xNN`.
+  };
+
+  std::string_view name;  ///< The name in Prometheus. That of a counter ends with "_total".
+  std::string_view help;
+  Type type = Type::gauge;
+  std::span<const Label> labels;
+  double value = 0;  ///< A duration is in seconds.
+};
+
+/// Calls `visit` with each sample of prometheus_text(), for a collector of prometheus-cpp or OpenTelemetry. The
+/// samples of one metric follow each other. No lock is held during `visit`, and its exceptions reach the caller.
+GEOLRU_API void for_each_sample(const Cache& cache, const std::function<void(const Sample&)>& visit);
 
 /// The Content-Type of an HTTP response whose body is the result of prometheus_text().
 inline constexpr char prometheus_content_type[] = "text/plain; version=0.0.4; charset=utf-8";
