@@ -12,6 +12,7 @@
 
 #include "crdt/base/text.hpp"
 #include "lib/observe/labels.hpp"
+#include "lib/observe/samples.hpp"
 
 namespace geolru {
 namespace {
@@ -37,7 +38,8 @@ class Exposition {
  public:
   /// Adds the samples of a cache. With a `name`, each gets the label `cache`.
   void add(const Cache& cache, std::optional<std::string_view> name = std::nullopt) {
-    for_each_sample(cache, [&](const Sample& sample) {
+    const auto describe = [&](const Sample& metric) { lines_of(metric); };
+    for_each_metric(cache, describe, [&](const Sample& sample) {
       std::string& out = lines_of(sample);
       out += sample.name;
       char separator = '{';

@@ -1,10 +1,10 @@
-// lib/observe/samples.cpp – turns the statistics and health of a cache into the samples of its metrics.
+#include "lib/observe/samples.hpp"
+
 #include <cstdint>
 #include <initializer_list>
 #include <set>
 #include <vector>
 
-#include <geolru/metrics.hpp>
 #include <geolru/version.hpp>
 
 #include "lib/inspect.hpp"
@@ -37,15 +37,17 @@ constexpr std::string_view known_problems[] = {"seed_unreachable",
 
 double in_seconds(std::int64_t milliseconds) { return static_cast<double>(milliseconds) / 1000; }
 
-/// Passes samples to a visitor.
+/// Passes metrics and their samples to two visitors.
 class Samples {
  public:
-  explicit Samples(const std::function<void(const Sample&)>& visit) : visit_{visit} {}
+  Samples(const SampleVisitor& on_metric, const SampleVisitor& on_sample)
+      : on_metric_{on_metric}, on_sample_{on_sample} {}
 
   /// Selects the metric of the following samples.
   void begin_metric(std::string_view name, std::string_view help) {
     name_ = name;
     help_ = help;
+    on_metric_(described());
   }
 
   void add(double value, std::initializer_list<Sample::Label> given = {}) const {
@@ -53,12 +55,20 @@ class Samples {
     for (const Sample::Label& label : given) texts.push_back(as_label(label.value));
     std::vector<Sample::Label> labels{given};
     for (std::size_t i = 0; i < labels.size(); ++i) labels[i].value = texts[i];
-    const Sample::Type type = name_.ends_with("_total") ? Sample::Type::counter : Sample::Type::gauge;
-    visit_({.name = name_, .help = help_, .type = type, .labels = labels, .value = value});
+    Sample sample = described();
+    sample.labels = labels;
+    sample.value = value;
+    on_sample_(sample);
   }
 
  private:
-  const std::function<void(const Sample&)>& visit_;
+  [[nodiscard]] Sample described() const {
+    return {.name = name_,
+            .help = help_,
+            .type = name_.ends_with("_total") ? Sample::Type::counter : Sample::Type::gauge};
+  }
+
+  const SampleVisitor &on_metric_, &on_sample_;
   std::string name_, help_;
 };
 
@@ -125,7 +135,12 @@ void sample_kinds(Samples& out, const std::vector<KindReads>& kinds) {
 }  // namespace
 
 void for_each_sample(const Cache& cache, const std::function<void(const Sample&)>& visit) {
-  Samples out{visit};
+  for_each_metric(
+      cache, [](const Sample&) {}, visit);
+}
+
+void for_each_metric(const Cache& cache, const SampleVisitor& on_metric, const SampleVisitor& on_sample) {
+  Samples out{on_metric, on_sample};
   sample_identity(out, cache.members());
   sample_health(out, cache.health());
   sample_staleness(out, cache.staleness());
