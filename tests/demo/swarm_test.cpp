@@ -88,6 +88,7 @@ TEST_CASE("swarm: quick seeds that a checker has misjudged", "[sim][campaign]") 
   const std::uint64_t seed = GENERATE(966433440ull,  // A member declined a follower by listing nobody.
                                       695185762ull,  // A new member had caught up only from another new one.
                                       807189548ull,  // All clocks stayed ahead, so a lost slot expired early.
+                                      404274673ull,  // A follower moved to a distant host just after a call.
                                       695186036ull);  // A GC horizon passed a backdated slot that was lost.
   const Outcome outcome = run(Faults::quick(seed));
   INFO(outcome.problem);

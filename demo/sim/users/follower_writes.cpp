@@ -73,6 +73,9 @@ void FollowerWrites::decided(NodeId node, const gossip::Output& output) {
     return;
   }
   ended.stage = std::max(ended.stage, Call::Stage::listed);
+  // The follower dates the write only now, and a more distant member may have changed its estimate since the call.
+  const Ms lag = world_.true_wall() - world_.wall(node);
+  if (ended.lag && lag > std::chrono::abs(*ended.lag)) ended.lag = lag;
   ended.is_erase = ended.is_erase || std::ranges::any_of(calls_of(ended.write.hash), [&](const Call* other) {
                      return other->node == node && other->incarnation == ended.incarnation &&
                             other->is_erase && other->is_unanswered() && other->stage != Call::Stage::waiting;
