@@ -104,8 +104,9 @@ std::optional<WriteToken> Cache::update_with(std::string_view key, const Fetched
   check_key(key);
   impl().policy.check(options);
   impl().store.samples().note_write(key);
-  const std::optional<crdt::Stamp> written = impl().role().update(key, fetched.block.get(), change, options);
-  return written ? std::optional{Impl::token_of(*written)} : std::nullopt;
+  Role& role = impl().role();
+  const std::optional<crdt::Stamp> written = role.update(key, fetched.block.get(), change, options);
+  return written ? std::optional{Impl::token_of(role.confirmed(*written))} : std::nullopt;
 }
 
 WriteToken Cache::erase(std::string_view key) { return erase_many({&key, 1}); }
@@ -118,10 +119,15 @@ WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
   return Impl::token_of(impl().role().erase(keys));
 }
 
-WriteToken Cache::clear() { return Impl::token_of(impl().role().erase_group(crdt::clear_hash)); }
+WriteToken Cache::Impl::erase_group(crdt::KeyHash hash) {
+  Role& own = role();
+  return token_of(own.confirmed(own.erase_group(hash)));
+}
+
+WriteToken Cache::clear() { return impl().erase_group(crdt::clear_hash); }
 
 WriteToken Cache::erase_tag(std::string_view tag) {
-  return Impl::token_of(impl().role().erase_group(crdt::tag_hash(impl().store.tag(tag))));
+  return impl().erase_group(crdt::tag_hash(impl().store.tag(tag)));
 }
 
 // -- Inspector ---------------------------------------------------------------------------------------

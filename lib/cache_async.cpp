@@ -1,12 +1,41 @@
-// lib/cache_async.cpp – the non-blocking calls of a Cache; see geolru/cache.hpp. Misses go to AsyncCalls.
+// lib/cache_async.cpp – the non-blocking reads of a Cache; see geolru/cache.hpp. Misses go to AsyncCalls.
 #include <stdexcept>
 
+#include <geolru/async_forms.hpp>
 #include <geolru/cache.hpp>
 
 #include "lib/atomic/running.hpp"
 #include "lib/cache_impl.hpp"
+#include "lib/role/follower_operations.hpp"
 
 namespace geolru {
+namespace {
+
+/// Collects the results of several loads, and passes them on after the last one. Thread-safe.
+class Gathering {
+ public:
+  /// The result is passed on once end() has been called for each load, and once more by the caller.
+  Gathering(std::size_t loads, AsyncForms::ValuesCallback done)
+      : values_(loads), open_{loads + 1}, done_{std::move(done)} {}
+
+  void take(std::size_t index, std::optional<Value> value, std::exception_ptr error) {
+    values_[index] = std::move(value);
+    if (error && !has_failed_.exchange(true)) error_ = std::move(error);
+    end();
+  }
+  void end() {
+    if (--open_ == 0) deliver(std::exchange(done_, {}), std::move(values_), std::move(error_));
+  }
+
+ private:
+  std::vector<std::optional<Value>> values_;
+  std::exception_ptr error_;
+  std::atomic<bool> has_failed_{false};
+  std::atomic<std::size_t> open_;
+  AsyncForms::ValuesCallback done_;
+};
+
+}  // namespace
 
 void Cache::host_callbacks(std::function<void()> ring) { impl().async.callbacks().host(std::move(ring)); }
 
@@ -87,30 +116,60 @@ void Cache::Impl::load_async(AsyncCalls::Load&& load, bool* hit, Done done) {
           LoadReport{.outcome = outcome, .value = std::move(value), .is_verification = is_verification});
 }
 
-void Cache::Impl::write_async(const gossip::CallRequest& request, const gossip::Errand& errand,
-                              WriteCallback done) {
-  store.samples().note_write(request.operation.key);
-  const std::optional<crdt::Stamp> write = role().try_write(request.operation, errand);
-  auto finish = [write, then = std::move(done)](const auto& result) {
-    if constexpr (requires { result.stamp; }) return deliver(then, token_of(result.stamp));
-    deliver(then, token_of(*write));
+void AsyncForms::get_many(Cache& cache, Keys keys, ValuesCallback done, std::vector<bool>* hits) {
+  Cache::Impl& impl = cache.impl();
+  if (impl.default_loader) return read_through(cache, keys, std::move(done), hits);
+  std::vector<std::optional<Value>> values = impl.find_many(keys, hits);
+  std::vector<Miss> misses = misses_among(keys, values, {});
+  if (!impl.role().has_member()) {
+    impl.role().look(misses);
+    return deliver(done, std::move(values), nullptr);
+  }
+  for (Miss& miss : misses) miss.is_look = true;
+  impl.async.fetch(std::move(misses), std::move(values),
+                   [then = std::move(done)](Values found) { deliver(then, std::move(found), nullptr); });
+}
+
+void AsyncForms::read_through(Cache& cache, Keys keys, ValuesCallback done, std::vector<bool>* hits) {
+  Cache::Impl& impl = cache.impl();
+  for (const std::string_view key : keys) check_key(key);
+  if (hits != nullptr) hits->resize(keys.size());
+  const auto gathering = std::make_shared<Gathering>(keys.size(), std::move(done));
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    auto take = [gathering, i](std::optional<Value> value, std::exception_ptr error) {
+      gathering->take(i, std::move(value), std::move(error));
+    };
+    bool hit = false;
+    cache.load_async(keys[i], impl.async.on_own_thread(impl.default_loader), take, {}, nullptr, &hit);
+    if (hits != nullptr) (*hits)[i] = hit;
+  }
+  gathering->end();
+}
+
+void AsyncForms::load_many(Cache& cache, Keys keys, BatchLoader loader, ValuesCallback done,
+                           SetOptions options, std::vector<Value> rejected, std::vector<bool>* hits) {
+  Cache::Impl& impl = cache.impl();
+  AsyncCalls::Batch batch{.keys = {keys.begin(), keys.end()},
+                          .rejected = std::move(rejected),
+                          .source = std::move(loader),
+                          .options = std::move(options)};
+  batch.start = impl.begin_batch(detail::KeyViews{batch.keys}.all(), batch.options, batch.rejected, hits);
+  if (batch.start.misses.empty() && batch.start.due.empty())
+    return deliver(done, std::move(batch.start.values), nullptr);
+  impl.async.load_many(std::move(batch), std::move(done));
+}
+
+void AsyncForms::ttl(Cache& cache, std::string_view key, TouchCallback done) {
+  Cache::Impl& impl = cache.impl();
+  if (!impl.role().has_member()) return deliver(done, impl.role().ttl(key));
+  auto owned = std::make_unique<std::string>(key);
+  const std::string_view kept = *owned;
+  auto finish = [&impl, owned = std::move(owned), then = std::move(done)](crdt::BlockRef entry) {
+    const auto remaining = plain_value(entry.get()) ? std::optional{impl.held.ttl_of(*entry)} : std::nullopt;
+    entry = {};
+    deliver(then, remaining);
   };
-  if (!write) return run_async<Writing>(async.callbacks(), *this, std::move(finish), request, errand);
-  confirms_writes ? run_async<Awaiting>(async.callbacks(), *this, std::move(finish), gossip::Wait{*write})
-                  : finish(true);
-}
-
-void Cache::set_async(std::string_view key, std::string_view value, WriteCallback done, SetOptions options) {
-  check_key(key);
-  check_value(value);
-  impl().policy.check(options);
-  impl().write_async(impl().set_request(key, value, options), gossip::errand::Set{}, std::move(done));
-}
-
-void Cache::erase_async(std::string_view key, WriteCallback done) {
-  check_key(key);
-  impl().write_async({impl().next_id(), {.key = key}, {.confirms = impl().confirms_writes}},
-                     gossip::errand::Erase{{impl().store.hash(key)}}, std::move(done));
+  run_async<Looking>(impl.async.callbacks(), impl, std::move(finish), kept);
 }
 
 }  // namespace geolru

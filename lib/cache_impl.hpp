@@ -52,6 +52,9 @@ struct GEOLRU_HIDDEN Cache::Impl final : Core {
   [[nodiscard]] std::vector<std::optional<Value>> find_many(std::span<const std::string_view> keys,
                                                             std::vector<bool>* hits,
                                                             const OnAttributes& on_attributes = nullptr);
+  /// Checks the arguments of `get_or_load_many`, and looks up its keys. See `Cache::load_many`.
+  [[nodiscard]] BatchStart begin_batch(std::span<const std::string_view> keys, const SetOptions& options,
+                                       std::span<const Value> rejected, std::vector<bool>* hits);
   /// Called when `get` hits an entry with attributes. Starts a refresh with `Options::loader` if one is due.
   void refresh_if_due(const crdt::Block& hit);
   /// Called on a hit. For a share of hits (`verify_share`), runs `Options::loader` to check the value.
@@ -76,6 +79,8 @@ struct GEOLRU_HIDDEN Cache::Impl final : Core {
 
   /// A member's plain `set`, with checked arguments. Defined in cache.cpp, which alone uses it.
   WriteToken set(std::string_view key, std::string_view value, crdt::Ms ttl);
+  /// Erases the entries of a tag, or all entries for crdt::clear_hash.
+  WriteToken erase_group(crdt::KeyHash hash);
 
   [[nodiscard]] static WriteToken token_of(const crdt::Stamp& stamp) {
     WriteToken token;
@@ -87,6 +92,7 @@ struct GEOLRU_HIDDEN Cache::Impl final : Core {
     return {.hlc = {token.time_}, .origin = crdt::Origin{token.origin_}};
   }
   // These are defined in atomic/cache_atomic.cpp.
+  [[nodiscard]] std::optional<crdt::Ms> ttl_after_touch(const crdt::BlockRef& entry);
   bool confirm(WriteToken token);
   [[nodiscard]] static Decided to_decided(const gossip::Decision& decision);
   [[nodiscard]] Swapped to_swapped(gossip::Decision decision);
@@ -94,13 +100,19 @@ struct GEOLRU_HIDDEN Cache::Impl final : Core {
   void modify_async(std::string_view key, ValueChange change, DecidedCallback done,
                     const AtomicOptions& options);
 
+  // These are defined in cache_async_writes.cpp.
   void write_async(const gossip::CallRequest& request, const gossip::Errand& errand, WriteCallback done);
+  void erase_group_async(crdt::KeyHash hash, WriteCallback done);
+  /// Waits for a member's own `writes` as `Options::confirm_writes` demands, and passes on the last token.
+  void confirm_writes_async(std::vector<crdt::Stamp> writes, WriteCallback done);
 
   void keep_up();
   /// Waits until `holds`, which asks the engine, returns true. Returns false after `timeout`, or when the
   /// cache is closed.
   [[nodiscard, gnu::visibility("hidden")]] bool wait_for_engine(const std::function<bool()>& holds,
                                                                 crdt::Ms timeout);
+  /// Returns the result of `wait_applied`, or nullopt if the engine must be asked.
+  [[nodiscard]] std::optional<bool> is_applied_without_wait(WriteToken token);
   void note_progress();
   void close();
   [[nodiscard]] gossip::LoopOptions with_callbacks(gossip::LoopOptions options);

@@ -226,26 +226,31 @@ std::optional<Value> Cache::load(std::string_view key, LoaderRef loader, const S
   return value;
 }
 
+BatchStart Cache::Impl::begin_batch(std::span<const std::string_view> keys, const SetOptions& options,
+                                    std::span<const Value> rejected, std::vector<bool>* hits) {
+  for (const std::string_view key : keys) check_key(key);
+  policy.check(options);
+  const double verify_share = policy.verify_share_of(options);
+  BatchStart start;
+  const auto note_if_due = [&](const Miss& place, const crdt::Block& hit) {
+    if (auto attempt = loads.try_refresh(hit)) start.due.push_back({place, *std::move(attempt)});
+  };
+  start.values =
+      rejected.empty() ? find_many(keys, hits, note_if_due) : std::vector<std::optional<Value>>(keys.size());
+  for (std::size_t i = 0; i < keys.size() && verify_share != 0 && rejected.empty(); ++i) {
+    if (auto attempt = loads.try_verify(keys[i], verify_share))
+      start.due.push_back({{keys[i], &start.values[i]}, *std::move(attempt)});
+  }
+  start.misses = misses_among(keys, start.values, {.reach = options.reach}, rejected);
+  return start;
+}
+
 std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_view> keys,
                                                    ManyLoaderRef loader, const SetOptions& options,
                                                    std::span<const Value> rejected, std::vector<bool>* hits) {
-  Impl& cache = impl();
-  for (const std::string_view key : keys) check_key(key);
-  cache.policy.check(options);
-  const double verify_share = cache.policy.verify_share_of(options);
-  std::vector<DueHit> due;
-  const auto note_if_due = [&](const Miss& place, const crdt::Block& hit) {
-    if (auto attempt = cache.loads.try_refresh(hit)) due.push_back({place, *std::move(attempt)});
-  };
-  auto values = rejected.empty() ? cache.find_many(keys, hits, note_if_due)
-                                 : std::vector<std::optional<Value>>(keys.size());
-  for (std::size_t i = 0; i < keys.size() && verify_share != 0 && rejected.empty(); ++i) {
-    if (auto attempt = cache.loads.try_verify(keys[i], verify_share))
-      due.push_back({{keys[i], &values[i]}, *std::move(attempt)});
-  }
-  load_many_blocking(cache, misses_among(keys, values, {.reach = options.reach}, rejected), std::move(due),
-                     loader, options);
-  return values;
+  BatchStart start = impl().begin_batch(keys, options, rejected, hits);
+  load_many_blocking(impl(), std::move(start.misses), std::move(start.due), loader, options);
+  return std::move(start.values);
 }
 
 void Cache::note_decode_miss(bool was_hit) { impl().loads.note_decode_miss(was_hit); }

@@ -1,6 +1,7 @@
 // lib/waiting.cpp – the calls of a Cache that wait for replication; see geolru/cache.hpp.
 #include <algorithm>
 
+#include <geolru/async_forms.hpp>
 #include <geolru/cache.hpp>
 
 #include "lib/atomic/running.hpp"
@@ -15,6 +16,38 @@ gossip::Wait wait_for(const crdt::Stamp& write, WaitFor wanted, crdt::Ms timeout
           {wanted.regions, wanted.neighbours},
           std::clamp(timeout, crdt::Ms::zero(), wait_max)};
 }
+
+gossip::Wait wait_until_applied(const crdt::Stamp& write, crdt::Ms timeout) {
+  gossip::Wait wait = wait_for(write, {}, timeout);
+  wait.goal = gossip::Wait::Goal::applied;
+  return wait;
+}
+
+bool is_drained(const gossip::Engine& engine, gossip::Now) { return engine.is_drained(); }
+
+/// Asks the engine a question again and again, until the answer is true, the time is up or the cache closes.
+class Inquiring : public Unqueued {
+ public:
+  using Result = bool;
+
+  Inquiring(Core& core, std::function<bool()> holds, crdt::Ms timeout)
+      : core_{core}, holds_{std::move(holds)}, deadline_{deadline_after(core.port, timeout)} {}
+
+  [[nodiscard]] Poll poll(Waker&) {
+    constexpr crdt::Ms interval{5};
+    const gossip::SteadyMs now = core_.port.steady();
+    if (core_.is_closed()) return finished;
+    has_held_ = holds_();
+    return has_held_ || now >= deadline_ ? finished : std::min(deadline_, now + interval);
+  }
+  [[nodiscard]] Result result() const { return has_held_; }
+
+ private:
+  Core& core_;
+  const std::function<bool()> holds_;
+  const gossip::SteadyMs deadline_;
+  bool has_held_ = false;
+};
 
 }  // namespace
 
@@ -65,31 +98,67 @@ bool Cache::wait(WriteToken token, std::size_t regions, std::chrono::millisecond
   return wait(token, WaitFor{.regions = regions}, timeout);
 }
 
+void AsyncForms::wait(Cache& cache, WriteToken token, WaitFor wanted, Ms timeout, ConfirmCallback done) {
+  if (token == WriteToken{} || !cache.impl().replicated)
+    return deliver(done, cache.wait(token, wanted, timeout));
+  cache.wait_async(token, wanted, timeout, std::move(done));
+}
+
+std::optional<bool> Cache::Impl::is_applied_without_wait(WriteToken token) {
+  if (token == WriteToken{}) return true;
+  if (stamp_of(token).origin == store.self()) return !role().has_member();
+  return replicated ? std::nullopt : std::optional{false};
+}
+
 bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
   Impl& cache = impl();
+  if (const std::optional<bool> known = cache.is_applied_without_wait(token)) return *known;
   const crdt::Stamp write = Impl::stamp_of(token);
-  if (token == WriteToken{} || write.origin == cache.store.self())
-    return token == WriteToken{} || !cache.role().has_member();
-  if (!cache.replicated) return false;
-  gossip::Wait wait = wait_for(write, {}, timeout);
-  wait.goal = gossip::Wait::Goal::applied;
-  if (run_blocking<Awaiting>(cache, wait)) return true;
+  if (run_blocking<Awaiting>(cache, wait_until_applied(write, timeout))) return true;
   // A closed cache waits for nothing, but still knows what it has applied.
   return cache.ask_engine(&gossip::Engine::has_applied, write);
+}
+
+void Cache::wait_applied_async(WriteToken token, std::chrono::milliseconds timeout, ConfirmCallback done) {
+  Impl& cache = impl();
+  if (const std::optional<bool> known = cache.is_applied_without_wait(token)) return deliver(done, *known);
+  const crdt::Stamp write = Impl::stamp_of(token);
+  auto finish = [&cache, write, then = std::move(done)](bool has_arrived) {
+    deliver(then, has_arrived || cache.ask_engine(&gossip::Engine::has_applied, write));
+  };
+  run_async<Awaiting>(cache.async.callbacks(), cache, std::move(finish), wait_until_applied(write, timeout));
 }
 
 bool Cache::drain(std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   if (!cache.replicated || cache.is_closed()) return true;
   cache.role().drain();
-  const auto is_drained = [](const gossip::Engine& engine, gossip::Now) { return engine.is_drained(); };
   return cache.wait_for_engine([&] { return cache.ask_engine(is_drained); }, timeout);
+}
+
+void AsyncForms::drain(Cache& cache, Ms timeout, ConfirmCallback done) {
+  Cache::Impl& impl = cache.impl();
+  if (!impl.replicated || impl.is_closed()) return deliver(done, true);
+  impl.role().drain();
+  auto finish = [then = std::move(done)](bool has_drained) { deliver(then, has_drained); };
+  const auto holds = [&impl] { return impl.ask_engine(is_drained); };
+  run_async<Inquiring>(impl.async.callbacks(), impl, std::move(finish), holds, timeout);
 }
 
 bool Cache::wait_ready(std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   const auto is_ready = [&] { return cache.ask_engine(&gossip::Engine::is_ready); };
   return !cache.replicated || cache.wait_for_engine(is_ready, timeout) || cache.is_closed();
+}
+
+void AsyncForms::wait_ready(Cache& cache, Ms timeout, ConfirmCallback done) {
+  Cache::Impl& impl = cache.impl();
+  if (!impl.replicated) return deliver(done, true);
+  auto finish = [&impl, then = std::move(done)](bool is_ready) {
+    deliver(then, is_ready || impl.is_closed());
+  };
+  const auto holds = [&impl] { return impl.ask_engine(&gossip::Engine::is_ready); };
+  run_async<Inquiring>(impl.async.callbacks(), impl, std::move(finish), holds, timeout);
 }
 
 }  // namespace geolru

@@ -9,6 +9,7 @@
 #include "lib/atomic/running.hpp"
 #include "lib/cache_impl.hpp"
 #include "lib/config/entry_policy.hpp"
+#include "lib/role/follower_operations.hpp"
 
 namespace geolru {
 namespace {
@@ -20,6 +21,26 @@ crdt::Ms checked_ttl(const char* call, crdt::Ms ttl, const EntryPolicy& policy) 
   if (ttl > crdt::Ms::zero()) return policy.allowed(ttl);
   throw std::invalid_argument{std::string{"geolru: the TTL of "} + call + " is " +
                               std::to_string(ttl.count()) + " ms; make it positive, or erase the key"};
+}
+
+struct Touch {
+  crdt::Operation operation;
+  crdt::Ms slack;
+};
+
+/// Checks the arguments, and counts the call in the usage.
+Touch prepare_touch(Core& core, std::string_view key, crdt::Ms ttl, const TouchOptions& options) {
+  ttl = checked_ttl("touch", ttl, core.policy);
+  if (!is_share(options.slack)) {
+    throw std::invalid_argument{"geolru: TouchOptions::slack is " + std::to_string(options.slack) +
+                                "; set it to a share of the TTL, from 0 to 1"};
+  }
+  core.store.samples().note_write(key);
+  return {.operation = {.key = key,
+                        .action = Action::expire,
+                        .ttl = ttl,
+                        .renewal = options.renews ? crdt::Renewal::half : crdt::Renewal::none},
+          .slack = std::chrono::floor<crdt::Ms>(options.slack * ttl)};
 }
 
 gossip::CallRequest add_request(Core& core, std::string_view key, std::string_view value,
@@ -132,20 +153,25 @@ void Cache::Impl::ask_async(const gossip::CallRequest& request, DecidedCallback 
 std::optional<std::chrono::milliseconds> Cache::touch(std::string_view key, std::chrono::milliseconds ttl,
                                                       TouchOptions options) {
   Impl& cache = impl();
-  ttl = checked_ttl("touch", ttl, cache.policy);
-  if (!is_share(options.slack)) {
-    throw std::invalid_argument{"geolru: TouchOptions::slack is " + std::to_string(options.slack) +
-                                "; set it to a share of the TTL, from 0 to 1"};
-  }
-  const crdt::Operation operation{.key = key,
-                                  .action = Action::expire,
-                                  .ttl = ttl,
-                                  .renewal = options.renews ? crdt::Renewal::half : crdt::Renewal::none};
-  const auto slack = std::chrono::floor<crdt::Ms>(options.slack * ttl);
-  cache.store.samples().note_write(key);
-  const crdt::BlockRef entry = cache.role().touch(operation, slack);
+  const auto [operation, slack] = prepare_touch(cache, key, ttl, options);
+  return cache.ttl_after_touch(cache.role().touch(operation, slack));
+}
+
+void Cache::touch_async(std::string_view key, std::chrono::milliseconds ttl, TouchCallback done,
+                        TouchOptions options) {
+  Impl& cache = impl();
+  const auto [operation, slack] = prepare_touch(cache, key, ttl, options);
+  auto finish = [&cache, then = std::move(done)](crdt::BlockRef entry) {
+    const std::optional<crdt::Ms> remaining = cache.ttl_after_touch(std::exchange(entry, {}));
+    deliver(then, remaining);
+  };
+  if (!cache.role().has_member()) return finish(cache.role().touch(operation, slack));
+  run_async<Touching>(cache.async.callbacks(), cache, std::move(finish), operation, slack);
+}
+
+std::optional<crdt::Ms> Cache::Impl::ttl_after_touch(const crdt::BlockRef& entry) {
   if (!entry) return std::nullopt;
-  return std::max(entry->fresh_until() - cache.store.clock().now(cache.clock.now()), crdt::Ms{1});
+  return std::max(entry->fresh_until() - store.clock().now(clock.now()), crdt::Ms{1});
 }
 
 // -- Confirmations -----------------------------------------------------------------------------------

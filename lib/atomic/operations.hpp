@@ -14,6 +14,11 @@
 
 namespace geolru {
 
+/// Asynchronous operations queue for a turn, so that only a limited number run at once. An operation with this
+/// base class begins at once instead. Writes have it because a queue could reorder them. Waits have it because
+/// they may last long, and need no slot in the engine's table of calls.
+struct Unqueued {};
+
 /// Sends one request and waits for its Decision. A cluster member sends the request to the key's decider, the
 /// node that executes the key's atomic calls. A follower sends the request to the member that serves the
 /// follower. A local cache executes an atomic call itself.
@@ -42,9 +47,8 @@ class Asking {
   Poll until_ = no_deadline;  // The result of the last poll.
 };
 
-/// A follower's asynchronous set or erase. It is a separate type so that AtomicJob (running.hpp) can send it
-/// at once instead of queueing it like an atomic call. Queueing could reorder the writes.
-class Writing : public Asking {
+/// A follower's asynchronous set or erase.
+class Writing : public Asking, public Unqueued {
  public:
   using Asking::Asking;
 };
@@ -109,7 +113,7 @@ class Counting {
 
 /// Waits until a write has reached the nodes that gossip::Wait::goal selects: all live nodes of this region,
 /// a given number of nodes and regions, or this node.
-class Awaiting {
+class Awaiting : public Unqueued {
  public:
   using Result = bool;
 

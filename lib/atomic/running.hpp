@@ -20,6 +20,28 @@ typename Operation::Result run_blocking(Core& core, Arguments&&... arguments) {
   return operation.result();
 }
 
+/// An operation whose exception becomes a part of its result.
+template <typename Operation>
+class Catching : public Operation {
+ public:
+  struct Result {
+    typename Operation::Result value;
+    std::exception_ptr error;
+  };
+
+  using Operation::Operation;
+
+  [[nodiscard]] Poll poll(Waker& waker) try { return Operation::poll(waker); } catch (...) {
+    if (is_thread_ending()) throw;
+    error_ = std::current_exception();
+    return finished;
+  }
+  [[nodiscard]] Result result() { return {Operation::result(), error_}; }
+
+ private:
+  std::exception_ptr error_;
+};
+
 /// Passes an operation's result to `Finish`, after it has released everything of the cache.
 template <typename Operation, typename Finish>
 class AtomicJob final : public Scheduler::Job {
@@ -47,11 +69,7 @@ class AtomicJob final : public Scheduler::Job {
   }
 
   Poll advance() {
-    // Most operations queue for a turn, so that only a limited number run at once. An `Awaiting` does not
-    // queue, because it may wait for long and needs no slot in the engine's table of calls. A `Writing` does
-    // not queue, because queueing could reorder the writes.
-    if (!turn_ && !std::is_same_v<Operation, Awaiting> && !std::is_same_v<Operation, Writing>)
-      turn_.emplace(core_.decision_turns, 1, *this);
+    if (!turn_ && !std::is_base_of_v<Unqueued, Operation>) turn_.emplace(core_.decision_turns, 1, *this);
     const Poll until = !turn_ || turn_->is_granted() ? operation_->poll(*this) : no_deadline;
     if (until) require_thread();
     return until;

@@ -9,6 +9,7 @@
 #include "gossip/transport/callbacks.hpp"
 #include "lib/forking.hpp"
 #include "lib/load/fetching.hpp"
+#include "lib/load/promise.hpp"
 
 namespace geolru {
 
@@ -108,43 +109,31 @@ class BlockingRefresh final : public Scheduler::Job {
   const LoadOne& source_;
 };
 
-}  // namespace
-
-/// The part of an asynchronous load that its promise uses. It may outlive the cache.
-class __attribute__((visibility("hidden"))) LoadPromise::Receiver : public Scheduler::Job {
+/// Fulfils a promise with the result of a blocking loader.
+class BlockingLoader final : public Scheduler::Job {
  public:
-  /// Without a value and an error, the source has no value.
-  struct Reply {
-    std::optional<Loaded> loaded = std::nullopt;
-    std::exception_ptr error = nullptr;
-    bool is_dropped = false;  ///< The promise was destroyed without being fulfilled.
-    bool is_abandoned = false;
-  };
-
-  using Job::Job;
-
-  void receive(Reply reply) {
-    if (is_inherited()) return;
-    reply_ = std::move(reply);
-    has_reply_.store(true, std::memory_order_release);
-    poll_here();
-  }
-
-  void note_caller_left() {
-    if (is_inherited()) return;
-    has_caller_left_ = true;
-    poll_here();
-  }
-
- protected:
-  [[nodiscard]] bool has_caller_left() const { return has_caller_left_; }
-  /// Returns null until the promise is fulfilled or dropped.
-  [[nodiscard]] Reply* reply() { return has_reply_.load(std::memory_order_acquire) ? &reply_ : nullptr; }
+  BlockingLoader(Scheduler& scheduler, const LoadOne& source, std::string_view key, LoadPromise promise)
+      : Job{scheduler}, source_{source}, key_{key}, promise_{std::move(promise)} {}
 
  private:
-  Reply reply_;
-  std::atomic<bool> has_reply_{false}, has_caller_left_{false};
+  Poll poll(bool is_cancelled) override {
+    LoadPromise promise = std::move(promise_);
+    if (is_cancelled) return finished;
+    try {
+      promise.set_value(source_(key_));
+    } catch (...) {
+      if (is_thread_ending()) throw;
+      if (promise) promise.set_exception(std::current_exception());
+    }
+    return finished;
+  }
+
+  const LoadOne& source_;
+  const std::string key_;
+  LoadPromise promise_;
 };
+
+}  // namespace
 
 class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_from_this<AsyncLoad> {
  public:
@@ -255,11 +244,7 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
 
   Poll take_reply() {
     Reply* const given = reply();
-    if (given->is_dropped) {
-      throw std::runtime_error{
-          "geolru: the loader dropped its LoadPromise; call set_value or set_exception on every path"};
-    }
-    if (given->error) std::rethrow_exception(given->error);
+    given->throw_if_failed();
     if (given->is_abandoned) {
       load_->abandon();
     } else {
@@ -330,39 +315,11 @@ void AsyncCalls::refresh(Refreshes::Attempt attempt, const LoadOne& source) noex
   });
 }
 
-// -- LoadPromise -------------------------------------------------------------------------------------
-
-LoadPromise& LoadPromise::operator=(LoadPromise&& other) noexcept {
-  LoadPromise dropped{std::move(other)};
-  load_.swap(dropped.load_);
-  return *this;
-}
-
-LoadPromise::~LoadPromise() {
-  if (load_) take()->receive({.is_dropped = true});
-}
-
-std::shared_ptr<LoadPromise::Receiver> LoadPromise::take() {
-  if (!load_) throw std::logic_error{"geolru: this LoadPromise was already fulfilled, or was moved from"};
-  return std::move(load_);
-}
-
-void LoadPromise::set_value(std::optional<std::string> value) {
-  set_loaded(value ? std::optional{Loaded{*std::move(value)}} : std::nullopt);
-}
-
-void LoadPromise::set_loaded(std::optional<Loaded> loaded) { take()->receive({.loaded = std::move(loaded)}); }
-
-void LoadPromise::abandon() { take()->receive({.is_abandoned = true}); }
-
-void LoadPromise::note_caller_left() {
-  if (load_) load_->note_caller_left();
-}
-
-void LoadPromise::set_exception(std::exception_ptr error) {
-  if (!error)
-    throw std::invalid_argument{"geolru: LoadPromise::set_exception was given a null exception_ptr"};
-  take()->receive({.error = std::move(error)});
+AsyncLoader AsyncCalls::on_own_thread(const LoadOne& source) {
+  return [this, &source](std::string_view key, LoadPromise promise) {
+    refreshers_->start_in_background(
+        std::make_shared<BlockingLoader>(*refreshers_, source, key, std::move(promise)));
+  };
 }
 
 }  // namespace geolru

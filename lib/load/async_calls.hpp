@@ -4,6 +4,8 @@
 
 #include <memory>
 #include <optional>
+#include <span>
+#include <string>
 #include <string_view>
 #include <type_traits>
 #include <vector>
@@ -23,7 +25,7 @@ inline constexpr std::size_t async_calls_max = std::size_t{1} << 20;
 inline constexpr std::size_t async_fetches_max = crdt::limits::fetches_max / 2;
 inline constexpr std::size_t async_claims_max = crdt::limits::fetches_max / 4;
 
-/// Maximum number of threads that refresh values with `Options::loader`.
+/// Maximum number of threads that run `Options::loader` for refreshes and for callers that must not block.
 inline constexpr std::size_t refresh_threads_max = 8;
 
 class AsyncCalls {
@@ -44,6 +46,20 @@ class AsyncCalls {
   /// Loads a key that was missed, or with `due` refreshes a hit while its caller waits.
   void load(Load&& load, LoadReportCallback done, std::optional<Refreshes::Attempt> due);
 
+  struct Batch {
+    std::vector<std::string> keys;
+    std::vector<Value> rejected;
+    Callback<std::span<const std::string_view>, LoadPromise> source;
+    SetOptions options;
+    BatchStart start = {};  ///< Points into `keys` and `rejected`.
+  };
+  using BatchCallback = Callback<std::vector<std::optional<Value>>, std::exception_ptr>;
+  /// Loads the misses of a batch, and refreshes its due hits. Defined in async_batch.cpp.
+  void load_many(Batch&& batch, BatchCallback done);
+
+  /// Returns a loader that runs the blocking `source` on another thread. `source` must outlive this object.
+  [[nodiscard]] AsyncLoader on_own_thread(const LoadOne& source);
+
   /// These refresh a value in the background. Without memory or a thread for that, the value stays as it is.
   /// A blocking `source` must outlive this object.
   void refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOptions options) noexcept;
@@ -59,6 +75,7 @@ class AsyncCalls {
   }
 
  private:
+  friend class AsyncBatchLoad;
   friend class AsyncFetch;
   friend class AsyncLoad;
 

@@ -21,6 +21,13 @@ struct DueHit {
   Refreshes::Attempt attempt;
 };
 
+/// What a call has found in memory. `misses` and `due` point into `values`, whose elements a move keeps in place.
+struct BatchStart {
+  std::vector<std::optional<Value>> values;
+  std::vector<Miss> misses;
+  std::vector<DueHit> due;
+};
+
 class BatchLoad {
  public:
   /// `options` and the places of the results must outlive this object.

@@ -2,6 +2,49 @@
 
 namespace geolru {
 
+Poll Setting::poll(Waker& waker) {
+  while (!sets_.empty() || !entries_.empty()) {
+    if (sets_.empty()) send_group(waker);
+    if (const Poll until = sets_.front().poll(waker)) return until;
+    last_ = sets_.front().result().stamp;
+    sets_.pop_front();
+  }
+  return finished;
+}
+
+void Setting::send_group(Waker& waker) {
+  constexpr std::size_t sets_at_once = 1'024, bytes_at_once = std::size_t{4} << 20;
+  for (std::size_t bytes = 0; !entries_.empty() && sets_.size() < sets_at_once && bytes < bytes_at_once;
+       entries_ = entries_.subspan(1)) {
+    const auto& [key, value] = entries_.front();
+    gossip::CallRequest request = core_.set_request(key, value, options_);
+    bytes += value.size();
+    request.terms.confirms =
+        core_.confirms_writes && (entries_.size() == 1 || value.size() > crdt::limits::whole_value_bytes_max);
+    request.terms.is_followed =
+        entries_.size() > 1 && sets_.size() + 1 < sets_at_once && bytes < bytes_at_once;
+    static_cast<void>(sets_.emplace_back(core_, request, gossip::errand::Set{}).poll(waker));
+  }
+}
+
+Poll Erasing::poll(Waker& waker) {
+  while (asking_ || !keys_.empty()) {
+    if (!asking_) {
+      gossip::errand::Erase some;
+      for (; !keys_.empty() && some.hashes.size() < crdt::limits::records_per_frame_max;
+           keys_ = keys_.subspan(1))
+        some.hashes.push_back(core_.store.hash(keys_.front()));
+      const gossip::CallRequest request{.id = core_.next_id(),
+                                        .terms = {.confirms = core_.confirms_writes && keys_.empty()}};
+      asking_.emplace(core_, request, std::move(some));
+    }
+    if (const Poll until = asking_->poll(waker)) return until;
+    last_ = asking_->result().stamp;
+    asking_.reset();
+  }
+  return finished;
+}
+
 Updating::Updating(Core& core, std::string_view key, ValueChange change, const SetOptions& options)
     : core_{core},
       change_{std::move(change)},

@@ -1,6 +1,8 @@
-// lib/role/follower_operations.hpp – a follower's look-up, `update` and `touch` as polled operations (see
-// wakeup.hpp). Each is used by one thread at a time. The keys must outlive them.
+// lib/role/follower_operations.hpp – a follower's look-up, writes and `touch` as polled operations (see
+// wakeup.hpp). Each is used by one thread at a time. The keys, entries and options must outlive them.
 #pragma once
+
+#include <list>
 
 #include "lib/atomic/operations.hpp"
 
@@ -28,6 +30,42 @@ class Looking {
   crdt::BlockRef entry_;
   std::optional<Value> value_;
   std::optional<Fetching> fetching_;
+};
+
+/// Sends entries to the member in groups of limited size. The result is the stamp of the last write.
+class Setting : public Unqueued {
+ public:
+  using Result = crdt::Stamp;
+
+  Setting(Core& core, Role::Pairs entries, const SetOptions& options)
+      : core_{core}, entries_{entries}, options_{options} {}
+  [[nodiscard]] Poll poll(Waker& waker);
+  [[nodiscard]] Result result() const { return last_; }
+
+ private:
+  void send_group(Waker& waker);
+
+  Core& core_;
+  Role::Pairs entries_;  // The entries that have yet to be sent.
+  const SetOptions& options_;
+  std::list<Asking> sets_;
+  Result last_;
+};
+
+/// Sends erases to the member, one frame at a time. The result is the stamp of the last write.
+class Erasing : public Unqueued {
+ public:
+  using Result = crdt::Stamp;
+
+  Erasing(Core& core, std::span<const std::string_view> keys) : core_{core}, keys_{keys} {}
+  [[nodiscard]] Poll poll(Waker& waker);
+  [[nodiscard]] Result result() const { return last_; }
+
+ private:
+  Core& core_;
+  std::span<const std::string_view> keys_;  // The keys that have yet to be sent.
+  std::optional<Asking> asking_;
+  Result last_;
 };
 
 /// Has the member swap in the changed value, and repeats that after each conflict. The result is the stamp of

@@ -1,5 +1,4 @@
 // lib/role/follower_role.cpp – the calls of a follower, which sends them to the member that serves it.
-#include <list>
 #include <stdexcept>
 
 #include "lib/atomic/running.hpp"
@@ -20,49 +19,25 @@ class FollowerRole final : public Role {
   [[nodiscard]] bool has_member() const override { return true; }
 
   crdt::Stamp set(Pairs entries, const SetOptions& options) override {
-    constexpr std::size_t sets_at_once = 1'024, bytes_at_once = std::size_t{4} << 20;
-    crdt::Stamp last;
-    Sleeper sleeper{true};
-    while (!entries.empty()) {
-      std::list<Asking> sets;
-      for (std::size_t bytes = 0; !entries.empty() && sets.size() < sets_at_once && bytes < bytes_at_once;
-           entries = entries.subspan(1)) {
-        gossip::CallRequest request =
-            core_.set_request(entries.front().first, entries.front().second, options);
-        bytes += entries.front().second.size();
-        request.terms.confirms =
-            core_.confirms_writes &&
-            (entries.size() == 1 || entries.front().second.size() > crdt::limits::whole_value_bytes_max);
-        request.terms.is_followed =
-            entries.size() > 1 && sets.size() + 1 < sets_at_once && bytes < bytes_at_once;
-        static_cast<void>(sets.emplace_back(core_, request, gossip::errand::Set{}).poll(sleeper));
-      }
-      for (Asking& each : sets) {
-        sleeper.block_on([&] { return each.poll(sleeper); });
-        last = each.result().stamp;
-      }
-    }
-    return last;
+    return run_blocking<Setting>(core_, entries, options);
   }
 
   crdt::Stamp erase(std::span<const std::string_view> keys) override {
-    crdt::Stamp last;
-    while (!keys.empty()) {
-      gossip::errand::Erase some;
-      for (; !keys.empty() && some.hashes.size() < crdt::limits::records_per_frame_max;
-           keys = keys.subspan(1))
-        some.hashes.push_back(core_.store.hash(keys.front()));
-      last = send(std::move(some), keys.empty());
-    }
-    return last;
+    return run_blocking<Erasing>(core_, keys);
   }
 
-  crdt::Stamp erase_group(crdt::KeyHash hash) override { return send({{hash}}, true); }
+  crdt::Stamp erase_group(crdt::KeyHash hash) override {
+    const gossip::CallRequest request{.id = core_.next_id(), .terms = {.confirms = core_.confirms_writes}};
+    return run_blocking<Asking>(core_, request, gossip::errand::Erase{{hash}}).stamp;
+  }
 
   std::optional<crdt::Stamp> update(std::string_view key, const crdt::Block*, const ValueChange& change,
                                     const SetOptions& options) override {
     return run_blocking<Updating>(core_, key, change, options);
   }
+
+  /// The member has confirmed the write before it answered.
+  crdt::Stamp confirmed(const crdt::Stamp& write) override { return write; }
 
   std::optional<crdt::Stamp> try_write(const crdt::Operation&, const gossip::Errand&) override {
     return std::nullopt;
@@ -132,12 +107,6 @@ class FollowerRole final : public Role {
   gossip::Remembered remember(bool) override { return {}; }
 
  private:
-  crdt::Stamp send(gossip::errand::Erase erase, bool is_last) {
-    const gossip::CallRequest request{.id = core_.next_id(),
-                                      .terms = {.confirms = core_.confirms_writes && is_last}};
-    return run_blocking<Asking>(core_, request, std::move(erase)).stamp;
-  }
-
   Core& core_;
   gossip::FollowerPort& engine_;
 };

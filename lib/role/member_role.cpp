@@ -49,16 +49,16 @@ class MemberRole final : public Role {
 
   crdt::Stamp erase_group(crdt::KeyHash hash) override {
     if (hash == crdt::flush_hash) {
-      if (const std::optional<crdt::Written> flush = try_flush()) return confirmed(wrote(*flush));
+      if (const std::optional<crdt::Written> flush = try_flush()) return wrote(*flush);
     } else if (hash != crdt::clear_hash) {
-      return confirmed(wrote(store_.erase_tag(crdt::tag_of(hash), port_.wall())));
+      return wrote(store_.erase_tag(crdt::tag_of(hash), port_.wall()));
     }
     const crdt::Written written = store_.clear(port_.wall());
     try {
       port_.with_engine([](gossip::Engine& engine, gossip::Now now) { engine.cleared(now); });
     } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): only the log line is lost.
     }
-    return confirmed(wrote(written));
+    return wrote(written);
   }
 
   std::optional<crdt::Stamp> update(std::string_view key, const crdt::Block* copy, const ValueChange& change,
@@ -78,8 +78,13 @@ class MemberRole final : public Role {
       WriteThrottle::Permit permit{core_.throttle, key.size() + value->size()};
       const auto written = store_.set_if(expected, key, *value, ttl, port_.wall(), entry);
       permit.release();
-      if (written) return confirmed(wrote(*written));
+      if (written) return wrote(*written);
     }
+  }
+
+  crdt::Stamp confirmed(const crdt::Stamp& write) override {
+    if (core_.confirms_writes) run_blocking<Awaiting>(core_, gossip::Wait{write});
+    return write;
   }
 
   std::optional<crdt::Stamp> try_write(const crdt::Operation& operation,
@@ -212,10 +217,6 @@ class MemberRole final : public Role {
   crdt::Stamp wrote(const crdt::Written& written) {
     core_.on_write(written);
     return written.stamp;
-  }
-  crdt::Stamp confirmed(const crdt::Stamp& write) {
-    if (core_.confirms_writes) run_blocking<Awaiting>(core_, gossip::Wait{write});
-    return write;
   }
 
   /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies

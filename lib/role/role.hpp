@@ -28,8 +28,8 @@ class Role {
   /// Returns true if writes and the misses of `get` wait for a member.
   [[nodiscard]] virtual bool has_member() const = 0;
 
-  /// set, erase, erase_group and update return the stamp of their last write, and apply
-  /// `Options::confirm_writes`.
+  /// set, erase, erase_group and update return the stamp of their last write. The first two apply
+  /// `Options::confirm_writes`. The other two leave that to confirmed(), and so block only on a follower.
   virtual crdt::Stamp set(Pairs entries, const SetOptions& options) = 0;
   virtual crdt::Stamp erase(std::span<const std::string_view> keys) = 0;
   /// Erases the entries of a tag, or all entries for crdt::clear_hash.
@@ -38,6 +38,8 @@ class Role {
   /// Returns nullopt if it declines.
   virtual std::optional<crdt::Stamp> update(std::string_view key, const crdt::Block* copy,
                                             const ValueChange& change, const SetOptions& options) = 0;
+  /// Waits as `Options::confirm_writes` demands, and returns `write`.
+  virtual crdt::Stamp confirmed(const crdt::Stamp& write) = 0;
   /// Executes a set or an erase of one key without blocking. Returns nullopt if a member must do that.
   virtual std::optional<crdt::Stamp> try_write(const crdt::Operation& operation,
                                                const gossip::Errand& errand) = 0;

@@ -20,6 +20,8 @@
 
 namespace geolru {
 
+struct AsyncForms;
+
 namespace detail {
 
 template <typename Function>
@@ -100,7 +102,9 @@ class GEOLRU_API LoadPromise {
   void note_caller_left();
 
  private:
+  friend class AsyncBatchLoad;
   friend class AsyncLoad;
+  friend struct AsyncForms;
   class Receiver;
 
   explicit LoadPromise(std::shared_ptr<Receiver> load) : load_{std::move(load)} {}

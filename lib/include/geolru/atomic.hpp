@@ -153,8 +153,10 @@ struct Swapped {
 
 /// Receives true if every live neighbour has applied the write, and false if one was skipped.
 using ConfirmCallback = Callback<bool>;
-/// Receives the token of `Cache::set_async` or `Cache::erase_async`.
+/// Receives the token of `Cache::set_async`, `Cache::erase_async` or `Cache::erase_tag_async`.
 using WriteCallback = Callback<WriteToken>;
+/// Receives the result of `Cache::touch_async`.
+using TouchCallback = Callback<std::optional<std::chrono::milliseconds>>;
 /// Receives the result of an asynchronous atomic call.
 using DecidedCallback = Callback<Decided>;
 /// Receives the result of `Cache::swap_async`.

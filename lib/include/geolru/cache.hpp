@@ -284,8 +284,7 @@ class GEOLRU_API Cache {
 
   /// Like `fetch`, but returns at once, and passes the result to `done(std::optional<Value>)`.
   ///
-  /// These rules hold for all asynchronous calls; <geolru/coroutine.hpp> makes three of them awaitable:
-  /// `fetch_async`, `fetch_many_async` and `get_or_load_async`.
+  /// Coroutines use <geolru/coroutine.hpp> or <geolru/asio.hpp>. These rules hold for all asynchronous calls:
   ///   - `done` is called exactly once, unless the call throws. If nothing has to be waited for, as for a
   ///     hit, it runs before the call returns. Otherwise it runs on the thread that fulfils the promise, or
   ///     on the cache's callback thread, which is not the network thread and starts when it is first needed.
@@ -427,6 +426,8 @@ class GEOLRU_API Cache {
   /// that, an erase may also remove some older entries with other tags. Entries without tags are never
   /// affected, except by "geolru:db0", which is reserved for the server's FLUSHDB in database 0.
   WriteToken erase_tag(std::string_view tag);
+  /// The same without blocking. See `erase_async`.
+  void erase_tag_async(std::string_view tag, WriteCallback done);
 
   /// Waits until so many regions and neighbours have acknowledged the write, and with it every earlier write
   /// of the same cache. Returns false after `timeout` (zero or less: checks once), and at once if this cache
@@ -455,6 +456,8 @@ class GEOLRU_API Cache {
   /// Returns false after `timeout` (zero or less: checks once), and at once where the write cannot arrive: in
   /// a local cache, and after `close`.
   bool wait_applied(WriteToken token, std::chrono::milliseconds timeout);
+  /// Like `wait_applied`, but returns at once, and passes the result to `done(bool)`. See `fetch_async`.
+  void wait_applied_async(WriteToken token, std::chrono::milliseconds timeout, ConfirmCallback done);
 
   /// Waits until every live neighbour has applied the write, so that the next read on any node of the region
   /// sees it. That takes one local round trip, and also covers the earlier writes of the same writer.
@@ -484,6 +487,9 @@ class GEOLRU_API Cache {
   ///   - It can lengthen the short TTL of an outdated row, so do not use it on `Options::database_keys`.
   std::optional<std::chrono::milliseconds> touch(std::string_view key, std::chrono::milliseconds ttl,
                                                  TouchOptions options = {});
+  /// Like `touch`, but returns at once, and passes the result to `done`. See `fetch_async`.
+  void touch_async(std::string_view key, std::chrono::milliseconds ttl, TouchCallback done,
+                   TouchOptions options = {});
 
   /// Sets `key` if it is absent. Otherwise the outcome is `declined`, with the value that was found.
   ///
@@ -713,6 +719,7 @@ class GEOLRU_API Cache {
  private:
   struct Impl;
   friend struct Inspector;
+  friend struct AsyncForms;
   template <typename T>
   friend class TypedCache;
 

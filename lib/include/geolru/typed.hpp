@@ -281,6 +281,9 @@ class TypedCache : public TypedAtomicCalls<T> {
 
   /// Tags have no prefix, so this also removes the entries of other types that have the tag.
   WriteToken erase_tag(std::string_view tag) { return cache_->erase_tag(tag); }
+  void erase_tag_async(std::string_view tag, WriteCallback done) {
+    cache_->erase_tag_async(tag, std::move(done));
+  }
 
   // -- Scanning and watching ---------------------------------------------------------------------------
 
@@ -309,6 +312,7 @@ class TypedCache : public TypedAtomicCalls<T> {
 
  private:
   friend class TypedAtomicCalls<T>;
+  friend struct AsyncForms;
 
   /// One call of `get_or_load_async`, which its callbacks share.
   struct AsyncLoad {

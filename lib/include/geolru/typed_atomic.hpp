@@ -95,6 +95,10 @@ class TypedAtomicCalls {
 
   // The TypedCache may be destroyed while these calls are under way.
 
+  void touch_async(std::string_view key, std::chrono::milliseconds ttl, TouchCallback done,
+                   TouchOptions options = {}) {
+    bytes().touch_async(prefixed(key), ttl, std::move(done), options);
+  }
   void add_async(std::string_view key, const T& value, Done done, const AtomicOptions& options = {}) {
     bytes().add_async(prefixed(key), detail::encode_to_string(value), report_to(std::move(done)), options);
   }

@@ -82,6 +82,8 @@ class TypedPromise {
   }
 
   void set_exception(std::exception_ptr error) { promise_.set_exception(std::move(error)); }
+  void abandon() { promise_.abandon(); }
+  void note_caller_left() { promise_.note_caller_left(); }
 
  private:
   LoadPromise promise_;

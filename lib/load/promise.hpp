@@ -1,0 +1,56 @@
+// lib/load/promise.hpp – the side of a LoadPromise that the cache holds. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <exception>
+#include <optional>
+
+#include <geolru/arguments.hpp>
+#include <geolru/async.hpp>
+
+#include "lib/async/scheduler.hpp"
+
+namespace geolru {
+
+/// The part of an asynchronous load that its promise uses. It may outlive the cache.
+class __attribute__((visibility("hidden"))) LoadPromise::Receiver : public Scheduler::Job {
+ public:
+  /// Without a value and an error, the source has no value.
+  struct Reply {
+    std::optional<Loaded> loaded = std::nullopt;
+    std::exception_ptr error = nullptr;
+    bool is_dropped = false;  ///< The promise was destroyed without being fulfilled.
+    bool is_abandoned = false;
+    detail::LoadedEntries entries = {};  ///< The result of a loader of many keys.
+
+    void throw_if_failed() const;
+  };
+
+  using Job::Job;
+
+  void receive(Reply reply) {
+    if (is_inherited()) return;
+    reply_ = std::move(reply);
+    has_reply_.store(true, std::memory_order_release);
+    poll_here();
+  }
+
+  void note_caller_left() {
+    if (is_inherited()) return;
+    has_caller_left_ = true;
+    poll_here();
+  }
+
+ protected:
+  [[nodiscard]] bool has_caller_left() const { return has_caller_left_; }
+  /// Returns null until the promise is fulfilled or dropped.
+  [[nodiscard]] Reply* reply() { return has_reply_.load(std::memory_order_acquire) ? &reply_ : nullptr; }
+  /// Prepares for the reply to another promise. The last promise must have replied.
+  void forget_reply() { has_reply_ = false; }
+
+ private:
+  Reply reply_;
+  std::atomic<bool> has_reply_{false}, has_caller_left_{false};
+};
+
+}  // namespace geolru
