@@ -164,6 +164,7 @@ struct Call {
   std::string name;  ///< The name of the member function, and after a space that of the variant.
   std::function<std::string(Cell&)> run;
   bool verifies = false;  ///< Whether the call has a `verify_share`.
+  std::string twin = {};  ///< The name of a call that must have the same results and effects, if any.
 };
 using Calls = std::vector<Call>;
 

@@ -14,7 +14,7 @@
 #include <stdexcept>
 #include <thread>
 
-#include "tests/lib/roles_calls.hpp"
+#include "tests/lib/roles_awaited.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 
@@ -245,7 +245,9 @@ Table run_state(const State& state, const std::vector<Call>& calls) {
 TEST_CASE("roles: every call on every state of a key has the local result, or a documented one",
           "[lib][net]") {
   const std::vector<State> states = roles::all_states();
-  const std::vector<Call> calls = roles::all_calls();
+  std::vector<Call> calls = roles::all_calls();
+  const std::vector<Call> awaited = roles::awaited_calls();
+  calls.insert(calls.end() - 1, awaited.begin(), awaited.end());  // `clear` stays the last call.
   std::vector<Difference> differences = all_differences();
 
   // Two states run at once, so that their waits overlap. With more nodes, a member can wait for a CPU under
@@ -257,6 +259,11 @@ TEST_CASE("roles: every call on every state of a key has the local result, or a 
     const Table table = runs[state].get();
     for (std::size_t call = 0; call < calls.size(); ++call) {
       const Observed& local = table[call].front();
+      if (!calls[call].twin.empty()) {
+        INFO(heading(states[state], calls[call], Role::local));
+        const auto twin = std::ranges::find(calls, calls[call].twin, &Call::name) - calls.begin();
+        CHECK(local.line() == table.at(twin).front().line());
+      }
       for (const Role role : std::span{all_roles}.subspan(1)) {
         const Observed& found = table[call][static_cast<std::size_t>(role)];
         if (is_allowed(differences, calls[call], role, local.result, found.result) &&
