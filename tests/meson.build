@@ -360,6 +360,9 @@ if with_demo.allowed() and have_demo
   endforeach
 endif
 
+if has_boost or with_tests.enabled()
+  subdir('asio')
+endif
 subdir('codecs')
 subdir('monitoring')
 subdir('service')

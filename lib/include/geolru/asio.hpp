@@ -1,0 +1,569 @@
+// geolru/asio.hpp – the calls of a Cache or TypedCache as operations of Boost.Asio (1.81 or later). No other
+// header of geolru includes Boost.
+//
+//   geolru::AsioCache cache{io.get_executor(), plain_or_typed_cache};
+//   auto row = co_await cache.get_or_load("user:42", query);  // `query` returns an asio::awaitable.
+//   auto session = co_await cache.fetch("session:7", {}, asio::cancel_after(20ms, asio::use_awaitable));
+//
+// GCC 12.2 has a bug with temporaries in `co_await` expressions; see geolru/coroutine.hpp.
+#pragma once
+
+#include <geolru/standard.hpp>
+
+#include <chrono>
+#include <exception>
+#include <list>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/append.hpp>
+#include <boost/asio/associated_cancellation_slot.hpp>
+#include <boost/asio/associated_executor.hpp>
+#include <boost/asio/async_result.hpp>
+#include <boost/asio/awaitable.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/error.hpp>
+#include <boost/asio/execution_context.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <boost/system/system_error.hpp>
+
+#include <geolru/coroutine.hpp>
+
+namespace geolru {
+
+namespace detail::on_asio {
+
+namespace asio = boost::asio;
+using Executor = asio::any_io_executor;
+
+/// Owns the handlers, executors and loaders that the cache's threads refer to. An execution context destroys them
+/// through this service when it shuts down, so a call that ends later finds nothing to complete.
+class Custody final : public asio::execution_context::service {
+ public:
+  using key_type = Custody;
+  static inline asio::execution_context::id id;
+
+  class Item {
+   public:
+    virtual ~Item() = default;
+    /// Destroys the object and removes the item. Waits for a thread that is using the object.
+    virtual void release() = 0;
+  };
+  struct Items {
+    std::mutex mutex;
+    std::list<std::shared_ptr<Item>> all;
+  };
+
+  explicit Custody(asio::execution_context& context) : service{context} {}
+  [[nodiscard]] static std::shared_ptr<Items> of(const Executor& executor) {
+    return asio::use_service<Custody>(asio::query(executor, asio::execution::context)).items_;
+  }
+
+ private:
+  void shutdown() override {
+    while (const std::shared_ptr<Item> item = first()) item->release();
+  }
+  std::shared_ptr<Item> first() {
+    const std::lock_guard lock{items_->mutex};
+    return items_->all.empty() ? nullptr : items_->all.front();
+  }
+
+  const std::shared_ptr<Items> items_ = std::make_shared<Items>();
+};
+
+/// An object in custody. It is destroyed with this handle or with its execution context, whichever ends first.
+/// The context stays alive while `use` or `take` runs an action. Both do nothing once the object is gone.
+template <typename T>
+class Kept {
+ public:
+  Kept(const Executor& executor, T object)
+      : item_{std::make_shared<Item>(Custody::of(executor), std::move(object))} {
+    const std::lock_guard lock{item_->items->mutex};
+    item_->place = item_->items->all.insert(item_->items->all.end(), item_);
+  }
+  Kept(Kept&&) = delete;
+  ~Kept() { item_->release(); }
+
+  template <typename Action>
+  void use(Action action) const {
+    const std::lock_guard lock{item_->mutex};
+    if (item_->object) action(*item_->object);
+  }
+  /// Runs the action, and then destroys the object.
+  template <typename Action>
+  void take(Action action) const {
+    item_->take(action);
+  }
+
+ private:
+  struct Item final : Custody::Item {
+    Item(std::shared_ptr<Custody::Items> owner, T kept) : items{std::move(owner)}, object{std::move(kept)} {}
+
+    void release() override {
+      take([](T&) {});
+    }
+    template <typename Action>
+    void take(Action action) {
+      const std::lock_guard lock{mutex};
+      if (!object) return;
+      const Leaving leaving{*this};
+      T taken = *std::move(object);
+      object.reset();
+      action(taken);
+    }
+
+    std::recursive_mutex mutex;  // An action or a destructor can come back to the same item.
+    const std::shared_ptr<Custody::Items> items;
+    std::list<std::shared_ptr<Custody::Item>>::iterator place;
+    std::optional<T> object;
+  };
+
+  /// Removes an item from its list at the end of a scope. The shutdown may finish from then on.
+  struct Leaving {
+    ~Leaving() {
+      const std::lock_guard lock{item.items->mutex};
+      item.items->all.erase(item.place);
+    }
+    Item& item;
+  };
+
+  const std::shared_ptr<Item> item_;
+};
+
+/// Tells the functions that a call has given to the cache whether the call has completed. Thread-safe.
+class Presence {
+ public:
+  void leave() {
+    const std::lock_guard lock{mutex_};
+    has_left_ = true;
+    if (on_leave_) on_leave_();
+  }
+  /// Replaces the function that `leave` calls. Calls it at once if the caller has left.
+  void on_leave(Callback<> function) {
+    const std::lock_guard lock{mutex_};
+    on_leave_ = std::move(function);
+    if (has_left_ && on_leave_) on_leave_();
+  }
+  /// Returns `function()`, or an empty result if the caller has left. The caller cannot leave meanwhile.
+  template <typename Function>
+  auto while_present(Function function) {
+    const std::lock_guard lock{mutex_};
+    return has_left_ ? decltype(function()){} : function();
+  }
+
+ private:
+  std::recursive_mutex mutex_;
+  bool has_left_ = false;
+  Callback<> on_leave_;
+};
+
+/// Calls `Presence::leave` when it is destroyed.
+struct Leave {
+  void operator()(Presence* presence) const { presence->leave(); }
+  std::shared_ptr<Presence> owner;
+};
+
+/// The completion handler of one call. The result or a cancellation completes it, whichever comes first.
+template <typename Result, typename Handler>
+class Completion final : public Receiver<Result> {
+ public:
+  /// `presence` may be null.
+  Completion(Handler handler, const Executor& executor, const std::shared_ptr<Presence>& presence)
+      : waiting_{executor, wait_with(std::move(handler), executor, presence)} {}
+
+  void receive(Result result, std::exception_ptr error) override {
+    waiting_.take([&](Waiting& waiting) {
+      waiting.stay.reset();
+      asio::post(waiting.executor,
+                 asio::append(std::move(waiting.handler), std::move(error), std::move(result)));
+    });
+  }
+
+ private:
+  struct Waiting {
+    Executor executor;  // Counts as work of its context.
+    asio::executor_work_guard<asio::associated_executor_t<Handler, Executor>> handler_work;
+    Handler handler;
+    std::unique_ptr<Presence, Leave> stay;
+  };
+
+  static Waiting wait_with(Handler handler, const Executor& executor,
+                           const std::shared_ptr<Presence>& presence) {
+    return {asio::prefer(executor, asio::execution::outstanding_work.tracked),
+            asio::make_work_guard(asio::get_associated_executor(handler, executor)),
+            std::move(handler),
+            {presence.get(), Leave{presence}}};
+  }
+
+  Kept<Waiting> waiting_;
+};
+
+/// Holds the promise of a running loader. If the loader is destroyed with its execution context, the load is
+/// abandoned, so the other callers of the key load it themselves instead of failing.
+template <typename Promise>
+class RunningLoad {
+ public:
+  RunningLoad(Promise promise, std::shared_ptr<Presence> caller)
+      : promise_{std::move(promise)}, caller_{std::move(caller)} {
+    caller_->on_leave([this] { promise_.note_caller_left(); });
+  }
+  RunningLoad(RunningLoad&&) = delete;
+  ~RunningLoad() {
+    if (promise_) promise().abandon();
+  }
+
+  /// Returns the promise, which no other thread uses from now on.
+  Promise& promise() {
+    if (caller_) std::exchange(caller_, nullptr)->on_leave({});
+    return promise_;
+  }
+
+ private:
+  Promise promise_;
+  std::shared_ptr<Presence> caller_;
+};
+
+template <typename Result>
+inline constexpr bool is_awaitable = false;
+template <typename T, typename AnyExecutor>
+inline constexpr bool is_awaitable<asio::awaitable<T, AnyExecutor>> = true;
+
+// GCC 12 warns of the linkage of its own coroutine frame if the loader is a lambda.
+#pragma GCC diagnostic push
+#if !defined(__clang__)
+#pragma GCC diagnostic ignored "-Wsubobject-linkage"
+#endif
+template <typename Loader, typename Wanted, typename Promise>
+asio::awaitable<void> run_loader(std::shared_ptr<Loader> loader, Wanted wanted,
+                                 std::shared_ptr<RunningLoad<Promise>> load) {
+  try {
+    auto task = invoke_loader(*loader, wanted);
+    if constexpr (is_awaitable<decltype(task)>) {
+      auto result = co_await std::move(task);
+      fulfil(load->promise(), std::move(result));
+    } else {
+      fulfil(load->promise(), std::move(task));
+    }
+  } catch (...) {
+    if (load->promise()) load->promise().set_exception(std::current_exception());
+  }
+  co_return;
+}
+#pragma GCC diagnostic pop
+
+/// Returns an asynchronous loader for the cache, which runs `loader` on `executor`. The loader is not connected to
+/// the caller's cancellation.
+template <typename View, typename Promise, typename Loader>
+auto loader_on(const Executor& executor, Loader loader, std::shared_ptr<Presence> caller) {
+  using Source = std::pair<Executor, std::shared_ptr<Loader>>;
+  auto source =
+      std::make_unique<Kept<Source>>(executor, Source{executor, std::make_shared<Loader>(std::move(loader))});
+  return [source = std::move(source), caller = std::move(caller)](View wanted, Promise promise) {
+    const auto load = std::make_shared<RunningLoad<Promise>>(std::move(promise), caller);
+    source->use([&](const Source& kept) {
+      // `co_spawn` might begin the loader at once, inside the cache's call, so a post comes first.
+      asio::post(kept.first, [kept, load, copy = copy_wanted(wanted)]() mutable {
+        asio::co_spawn(kept.first, run_loader(kept.second, std::move(copy), load), asio::detached);
+      });
+    });
+  };
+}
+
+/// Returns a function that calls `change` until the caller has left, and then leaves the key alone.
+template <typename Change>
+auto change_for(std::shared_ptr<Presence> caller, Change change) {
+  return [caller = std::move(caller), change = std::move(change)](auto held) mutable {
+    using Next = std::conditional_t<std::is_same_v<decltype(held), std::optional<std::string_view>>,
+                                    std::optional<std::string>, decltype(held)>;
+    return caller->while_present([&]() -> Next { return change(std::move(held)); });
+  };
+}
+
+/// The kinds of cancellation that a call honours. A write cannot promise to have had no effect.
+inline constexpr asio::cancellation_type any_kind = asio::cancellation_type::all;
+inline constexpr asio::cancellation_type with_effects =
+    asio::cancellation_type::terminal | asio::cancellation_type::partial;
+
+/// Begins a call when Asio has its handler.
+template <typename Result>
+class Initiation {
+ public:
+  using executor_type = Executor;  // `asio::cancel_after` runs its timer there.
+
+  Initiation(Executor fallback, asio::cancellation_type honoured)
+      : fallback_{std::move(fallback)}, honoured_{honoured} {}
+  [[nodiscard]] executor_type get_executor() const noexcept { return fallback_; }
+
+  /// `call` is an Awaitable, or a function that makes one from the caller's executor and Presence.
+  template <typename Handler, typename Call>
+  void operator()(Handler handler, Call call) const {
+    constexpr bool is_made = std::is_same_v<Call, Awaitable<Result>>;
+    const Executor executor = executor_of(handler);
+    auto slot = asio::get_associated_cancellation_slot(handler);
+    const auto presence = is_made ? nullptr : std::make_shared<Presence>();
+    const std::shared_ptr<Receiver<Result>> completion =
+        std::make_shared<Completion<Result, Handler>>(std::move(handler), executor, presence);
+    try {
+      if (slot.is_connected()) slot.assign(Cancel{completion, honoured_});
+      if constexpr (is_made) {
+        call.start(completion);
+      } else {
+        call(executor, presence).start(completion);
+      }
+    } catch (...) {
+      completion->receive({}, std::current_exception());
+    }
+  }
+
+ private:
+  struct Cancel {
+    void operator()(asio::cancellation_type kind) const {
+      const std::shared_ptr<Receiver<Result>> waiting = completion.lock();
+      if (!waiting || !(kind & honoured)) return;
+      waiting->receive({},
+                       std::make_exception_ptr(boost::system::system_error{asio::error::operation_aborted}));
+    }
+    std::weak_ptr<Receiver<Result>> completion;
+    asio::cancellation_type honoured;
+  };
+
+  template <typename Handler>
+  [[nodiscard]] Executor executor_of(const Handler& handler) const {
+    if constexpr (std::is_convertible_v<asio::associated_executor_t<Handler, Executor>, Executor>) {
+      return asio::get_associated_executor(handler, fallback_);
+    } else {
+      return fallback_;  // For example, the executor of `use_future` has no context.
+    }
+  }
+
+  Executor fallback_;
+  asio::cancellation_type honoured_;
+};
+
+}  // namespace detail::on_asio
+
+/// Offers each call of a Cache or a TypedCache that can wait, except for `read`, `scan_peers` and `close`. A call
+/// has the name and the arguments of its blocking form, and then a completion token. Thread-safe, and cheap to copy.
+///   - The completion signature is `void(std::exception_ptr, Result)`. The handler runs on its own executor, and
+///     never inside the call. The call has copied its keys and values.
+///   - A cancelled call completes at once with a boost::system::system_error of `asio::error::operation_aborted`.
+///     **A cancelled write may still take effect**, so writes ignore `cancellation_type::total`.
+///   - A loader takes what a blocking loader takes, and returns an `asio::awaitable` of its result, or the result
+///     itself. It runs on the caller's executor. It goes on for the key's other callers if its own caller is
+///     cancelled, and `get_or_load` refreshes in the background. So **a loader must own what it uses**.
+///   - The function of `modify` or `update` may run on a thread of the cache, but never after the call has completed.
+///   - The cache and the execution context may be destroyed in either order, even during a call. If a context ends
+///     during its loader, the key's other callers load the key themselves. No call may begin after that.
+///   - The cache's threads post to the executor, so its context must not have `BOOST_ASIO_CONCURRENCY_HINT_UNSAFE`.
+template <typename AnyCache = Cache>
+class AsioCache {
+  using Handle = detail::HandleOf<AnyCache>;
+  using Found = typename Handle::Found;
+  using Await = boost::asio::use_awaitable_t<>;
+  using Ms = std::chrono::milliseconds;
+  using Caller = std::shared_ptr<detail::on_asio::Presence>;
+
+ public:
+  using executor_type = boost::asio::any_io_executor;
+
+  /// `executor` serves the handlers that have no executor of their own. A TypedCache is copied.
+  AsioCache(executor_type executor, AnyCache& cache) : executor_{std::move(executor)}, cache_{cache} {}
+
+  [[nodiscard]] executor_type get_executor() const noexcept { return executor_; }
+  /// For the calls that never wait, such as `stats` and `health`.
+  [[nodiscard]] auto& cache() const { return *cache_; }
+
+  // -- Reading -----------------------------------------------------------------------------------------
+
+  template <typename Token = Await>
+  auto fetch(std::string_view key, FetchOptions options = {}, Token&& token = {}) const {
+    return read(co_fetch(cache(), key, options), std::forward<Token>(token));
+  }
+  template <typename Keys = detail::KeyList, typename Token = Await>
+  auto fetch_many(Keys&& keys, FetchOptions options = {}, Token&& token = {}) const {
+    return read(co_fetch_many(cache(), detail::copy_keys(keys), options), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto fetch_checked(std::string_view key, Ms timeout, FetchOptions options = {}, Token&& token = {}) const {
+    return read(co_fetch_checked(cache(), key, timeout, options), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto fetch_entry(std::string_view key, FetchOptions options = {}, Token&& token = {}) const {
+    return read(co_fetch_entry(cache(), key, options), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto get(std::string_view key, Token&& token = {}) const {
+    return read(co_get(cache(), key), std::forward<Token>(token));
+  }
+  template <typename Keys = detail::KeyList, typename Token = Await>
+  auto get_many(Keys&& keys, Token&& token = {}) const {
+    return read(co_get_many(cache(), keys), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto contains(std::string_view key, Token&& token = {}) const {
+    return read(co_contains(cache(), key), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto ttl(std::string_view key, Token&& token = {}) const {
+    return read(co_ttl(cache(), key), std::forward<Token>(token));
+  }
+
+  // -- Loading -----------------------------------------------------------------------------------------
+
+  /// `options` may also be a TTL, here and in `set`, `add`, `increment` and `modify`.
+  template <typename Loader, typename Options = SetOptions, typename Token = Await>
+  auto get_or_load(std::string_view key, Loader loader, Options options = {}, Token&& token = {}) const {
+    auto make = [at = cache_, owned = std::string{key}, source = std::move(loader),
+                 settings = detail::options_or_ttl<SetOptions>(std::move(options))](
+                    const executor_type& executor, const Caller& caller) mutable {
+      using Promise = typename Handle::Promise;
+      auto load = detail::on_asio::loader_on<std::string_view, Promise>(executor, std::move(source), caller);
+      return co_get_or_load(*at, owned, std::move(load), std::move(settings));
+    };
+    return begin<Found>(std::move(make), detail::on_asio::any_kind, std::forward<Token>(token));
+  }
+  template <typename Loader, typename Keys = detail::KeyList, typename Token = Await>
+  auto get_or_load_many(Keys&& keys, Loader loader, SetOptions options = {}, Token&& token = {}) const {
+    auto make = [at = cache_, owned = detail::copy_keys(keys), source = std::move(loader),
+                 settings = std::move(options)](const executor_type& executor, const Caller& caller) mutable {
+      using Promise = detail::BatchPromise<Handle>;
+      auto load = detail::on_asio::loader_on<AsyncForms::Keys, Promise>(executor, std::move(source), caller);
+      return co_get_or_load_many(*at, owned, std::move(load), std::move(settings));
+    };
+    return begin<std::vector<Found>>(std::move(make), detail::on_asio::any_kind, std::forward<Token>(token));
+  }
+
+  // -- Writing -----------------------------------------------------------------------------------------
+
+  template <typename Options = SetOptions, typename Token = Await>
+  auto set(std::string_view key, typename Handle::Argument value, Options options = {},
+           Token&& token = {}) const {
+    return write(co_set(cache(), key, value, std::move(options)), std::forward<Token>(token));
+  }
+  template <typename Entries = typename Handle::Entries, typename Token = Await>
+  auto set_many(Entries&& entries, SetOptions options = {}, Token&& token = {}) const {
+    return write(co_set_many(cache(), entries, std::move(options)), std::forward<Token>(token));
+  }
+  template <typename Change, typename Token = Await>
+  auto update(std::string_view key, Change change, SetOptions options = {}, Token&& token = {}) const {
+    auto make = [at = cache_, owned = std::string{key}, step = std::move(change),
+                 settings = std::move(options)](const executor_type&, const Caller& caller) mutable {
+      return co_update(*at, owned, detail::on_asio::change_for(caller, std::move(step)), std::move(settings));
+    };
+    return begin<std::optional<WriteToken>>(std::move(make), detail::on_asio::with_effects,
+                                            std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto erase(std::string_view key, Token&& token = {}) const {
+    return write(co_erase(cache(), key), std::forward<Token>(token));
+  }
+  template <typename Keys = detail::KeyList, typename Token = Await>
+  auto erase_many(Keys&& keys, Token&& token = {}) const {
+    return write(co_erase_many(cache(), keys), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto erase_tag(std::string_view tag, Token&& token = {}) const {
+    return write(co_erase_tag(cache(), tag), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto clear(Token&& token = {}) const {
+    return write(co_clear(cache()), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto touch(std::string_view key, Ms ttl, TouchOptions options = {}, Token&& token = {}) const {
+    return write(co_touch(cache(), key, ttl, options), std::forward<Token>(token));
+  }
+
+  // -- Atomic calls and counters -----------------------------------------------------------------------
+
+  template <typename Options = AtomicOptions, typename Token = Await>
+  auto add(std::string_view key, std::decay_t<typename Handle::Argument> value, Options options = {},
+           Token&& token = {}) const {
+    return write(co_add(cache(), key, std::move(value), std::move(options)), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto take(std::string_view key, AtomicOptions options = {}, Token&& token = {}) const {
+    return write(co_take(cache(), key, std::move(options)), std::forward<Token>(token));
+  }
+  template <typename Options = AtomicOptions, typename Token = Await>
+  auto increment(std::string_view key, typename Handle::Amount amount, Options options = {},
+                 Token&& token = {}) const {
+    return write(co_increment(cache(), key, amount, std::move(options)), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto expire(std::string_view key, Ms ttl, AtomicOptions options = {}, Token&& token = {}) const {
+    return write(co_expire(cache(), key, ttl, std::move(options)), std::forward<Token>(token));
+  }
+  template <typename Change, typename Options = AtomicOptions, typename Token = Await>
+  auto modify(std::string_view key, Change change, Options options = {}, Token&& token = {}) const {
+    auto make = [at = cache_, owned = std::string{key}, step = std::move(change),
+                 settings = std::move(options)](const executor_type&, const Caller& caller) mutable {
+      return co_modify(*at, owned, detail::on_asio::change_for(caller, std::move(step)), std::move(settings));
+    };
+    return begin<typename Handle::DecidedResult>(std::move(make), detail::on_asio::with_effects,
+                                                 std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto swap(std::string_view key, std::optional<FetchedEntry> seen, EntryChange change,
+            AtomicOptions options = {}, Token&& token = {}) const {
+    return write(co_swap(cache(), key, std::move(seen), change, std::move(options)),
+                 std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto count(std::string_view name, std::int64_t amount, Ms window, AtomicOptions options = {},
+             Token&& token = {}) const {
+    return write(co_count(cache(), name, amount, window, std::move(options)), std::forward<Token>(token));
+  }
+
+  // -- Waiting for the cluster -------------------------------------------------------------------------
+
+  /// `wanted` may also be a number of regions.
+  template <typename Wanted = WaitFor, typename Token = Await>
+  auto wait(WriteToken written, Wanted wanted, Ms timeout, Token&& token = {}) const {
+    return read(co_wait(cache_.bytes(), written, wanted, timeout), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto wait_applied(WriteToken written, Ms timeout, Token&& token = {}) const {
+    return read(co_wait_applied(cache_.bytes(), written, timeout), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto confirm(WriteToken written, Token&& token = {}) const {
+    return read(co_confirm(cache_.bytes(), written), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto wait_ready(Ms timeout, Token&& token = {}) const {
+    return read(co_wait_ready(cache_.bytes(), timeout), std::forward<Token>(token));
+  }
+  template <typename Token = Await>
+  auto drain(Ms timeout, Token&& token = {}) const {
+    return write(co_drain(cache_.bytes(), timeout), std::forward<Token>(token));
+  }
+
+ private:
+  template <typename Result, typename Call, typename Token>
+  auto begin(Call call, boost::asio::cancellation_type honoured, Token&& token) const {
+    return boost::asio::async_initiate<Token, void(std::exception_ptr, Result)>(
+        detail::on_asio::Initiation<Result>{executor_, honoured}, token, std::move(call));
+  }
+  template <typename Result, typename Token>
+  auto read(Awaitable<Result> call, Token&& token) const {
+    return begin<Result>(std::move(call), detail::on_asio::any_kind, std::forward<Token>(token));
+  }
+  template <typename Result, typename Token>
+  auto write(Awaitable<Result> call, Token&& token) const {
+    return begin<Result>(std::move(call), detail::on_asio::with_effects, std::forward<Token>(token));
+  }
+
+  executor_type executor_;
+  mutable Handle cache_;  // The calls of a TypedCache are not const, but change nothing in it.
+};
+
+}  // namespace geolru
