@@ -114,12 +114,17 @@ class MemberEngine final : public Engine, Component {
   [[nodiscard]] SavedState save(Now now);
   /// Treats `regions` as unreachable, for demos and tests. An empty set heals the partition.
   void cut(Now now, const std::set<std::string>& regions);
+  /// Ends the back-off of a known address without a link, for a test that has healed a partition.
+  void dial_now(Now now, const Address& address) { sessions_.connector().dial_now(now, address); }
 
   // -- Queries that only a member answers ------------------------------------------------------------
 
   [[nodiscard]] Acknowledged acknowledged(const Stamp& write) const {
     return deciding_.waiters().acknowledged(write);
   }
+  /// Returns true if the writer and this node stream to each other, and this node has applied `write` and the
+  /// writer's earlier writes, and awaits none of their large values.
+  [[nodiscard]] bool has_received(Now now, const Stamp& write) const;
   /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
   [[nodiscard]] std::vector<Origin> owners() const;
   /// Returns true if this node executes the key's atomic calls now.

@@ -88,6 +88,14 @@ std::uint64_t MemberEngine::acknowledgements() const {
   return r.receiver.heartbeats() + r.handover_sender.walks() + key_lister_.pages_received();
 }
 
+bool MemberEngine::has_received(Now now, const Stamp& write) const {
+  const Link* const writer = links_.with(write.origin);
+  if (writer == nullptr || writer->streams.in() != Link::In::live || writer->streams.out() != Link::Out::live)
+    return false;
+  const Hlc awaited = replication_.transfers.oldest_awaited(*writer);
+  return has_applied(now, write) && (awaited.is_zero() || awaited > write.hlc);
+}
+
 std::vector<Origin> MemberEngine::owners() const {
   std::vector<Origin> origins;
   const crdt::Owners* owners = cluster_.ownership.owners();

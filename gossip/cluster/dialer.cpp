@@ -296,6 +296,12 @@ void Dialer::dial_soon(SteadyMs now, const std::string& target) {
   lower_deadline(it->second.next);
 }
 
+void Dialer::dial_now(SteadyMs now, const std::string& target) {
+  if (const auto it = targets_.find(target); it != targets_.end())
+    it->second.backoff_until = it->second.dead_backoff_until = {};
+  dial_soon(now, target);
+}
+
 SteadyMs Dialer::deadline() const {
   if (deadline_) return *deadline_;
   SteadyMs next = dns_.deadline();

@@ -91,6 +91,8 @@ class Dialer {
   void postpone(SteadyMs until, const std::string& target);
   /// Makes the target due at once, or as soon as the back-off after its last failure has ended.
   void dial_soon(SteadyMs now, const std::string& target);
+  /// Makes the target due at once, even during a back-off.
+  void dial_now(SteadyMs now, const std::string& target);
   [[nodiscard]] SteadyMs deadline() const;
   [[nodiscard]] std::string_view check() const;
 

@@ -19,6 +19,11 @@ class Connector : Component {
   void dial(Now now);
   /// Ends the pause between dials of seeds that may be load balancers.
   void dial_shared(Now now) { next_shared_ = now.steady; }
+  /// Ends every pause before the next dial of `address`.
+  void dial_now(Now now, const Address& address) {
+    next_unknown_seed_ = now.steady;
+    cluster_.dialer.dial_now(now.steady, address);
+  }
   /// Called when a link is established. If this node dialled a member's address but a different node
   /// answered, keeps the link, and schedules another dial to reach the intended member.
   void on_established(Now now, Link& link);

@@ -111,4 +111,21 @@ TlsStats Loop::tls_stats() const { return state_->driver ? state_->driver->tls_s
 
 int Loop::port() const { return state_->driver ? state_->driver->port() : 0; }
 
+void Loop::hold(std::set<Address> addresses) { state_->driver->hold(std::move(addresses)); }
+
+void Loop::stop() {
+  state_->driver->stop();
+  close(Ms::zero());
+}
+
+void Loop::dial_now(const Address& address) {
+  with_member([&](MemberEngine& engine, Now now) { engine.dial_now(now, address); });
+}
+
+bool Loop::has_received(const Stamp& write) {
+  bool result = false;
+  with_member([&](MemberEngine& engine, Now now) { result = engine.has_received(now, write); });
+  return result;
+}
+
 }  // namespace geolru::gossip

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -73,6 +74,19 @@ class Loop final : public Ports {
 
   /// Returns the listening port, or 0 if the node does not listen.
   [[nodiscard]] int port() const;
+
+  // The next four methods serve TestCluster, and require a member.
+
+  /// Simulates a network partition from `addresses`, which replace those of the previous call. The connections
+  /// that this node has dialled to them carry nothing in either direction, and new dials fail. Returns once that
+  /// is in effect. The peers need the same call for the connections that they dial.
+  void hold(std::set<Address> addresses);
+  /// Like close(), but stops at once and without a goodbye, as a crash would.
+  void stop();
+  /// See MemberEngine::dial_now().
+  void dial_now(const Address& address);
+  /// See MemberEngine::has_received().
+  [[nodiscard]] bool has_received(const Stamp& write);
 
  private:
   struct State;

@@ -308,3 +308,13 @@ TEST_CASE("dialer: the addresses of members that were lost are kept for a while,
   dialer.keep_only(start + 2 * hour, {});
   CHECK_FALSE(is_due(dialer, start + 2 * hour));
 }
+
+TEST_CASE("dialer: dial_now ends a back-off that dial_soon respects", "[dialer]") {
+  Dialer dialer = knowing_one();
+  fail(dialer, start);
+  dialer.dial_soon(start, somewhere);
+  CHECK_FALSE(is_due(dialer, start));
+  dialer.dial_now(start, somewhere);
+  REQUIRE(is_due(dialer, start));
+  CHECK(dialer.due(start).front().rests_until <= start);
+}

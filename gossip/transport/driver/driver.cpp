@@ -145,6 +145,14 @@ void Driver::leave(Ms flush_for) {
   waker_->wake();
 }
 
+void Driver::stop() {
+  {
+    const crdt::Lock lock{engine_mutex_};
+    leave_by_ = clock_.read().steady;
+  }
+  waker_->wake();
+}
+
 // -- The loop thread ---------------------------------------------------------------------------------------
 
 void Driver::run() {
@@ -159,6 +167,7 @@ void Driver::shut_down() {
     closed_ = true;
     note_input();
   }
+  held_.close();
   resolver_.reset();
   listener_.reset();
   standby_.reset();
@@ -238,6 +247,9 @@ void Driver::check_clock() {
 
 void Driver::run_engine(Now now) {
   const Waker::Calls calls = waker_->take();
+  // This check follows take(), which would otherwise swallow the wake-up of a request that came in between.
+  if (held_.has_request()) [[unlikely]]
+    held_.adopt([this] { hold_connections(); });
   found_writes_ = calls.writes;
   const bool woken = calls.wake || calls.writes;
   if (woken) upkeep_.on_change(now.steady);
@@ -331,6 +343,28 @@ void Driver::drop_all(const std::string& reason) {
   // connection is still in the map, and the next call of drop_all() tries again.
   for (auto each = connections_.begin(); each != connections_.end(); each = connections_.erase(each))
     input([&](Engine& engine, Now now) { engine.disconnected(now, each->first, reason); });
+}
+
+/// Holds the connections that this node has dialled to a held address, and releases the others. A connection that
+/// is still opening, or already closing, is dropped instead.
+void Driver::hold_connections() {
+  std::erase_if(connections_, [this](const auto& row) {
+    const auto& [link, connection] = row;
+    const bool is_apart = connection->is_dialled() && held_.contains(connection->remote());
+    if (is_apart == connection->is_held()) return false;
+    if (!is_apart) {
+      paused_.push_back(link);
+      to_flush_.push_back(link);
+      connection->release();
+      return false;
+    }
+    if (connection->is_open()) {
+      connection->hold();
+      return false;
+    }
+    if (!connection->is_disconnecting()) events_.emplace_back(Lost{link, uv_strerror(UV_ENETUNREACH)});
+    return true;
+  });
 }
 
 // -- Connection events -------------------------------------------------------------------------------------

@@ -9,12 +9,14 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "crdt/base/mutex.hpp"
 #include "gossip/transport/callbacks.hpp"
+#include "gossip/transport/driver/held_addresses.hpp"
 #include "gossip/transport/driver/log_thread.hpp"
 #include "gossip/transport/driver/shared_port.hpp"
 #include "gossip/transport/driver/upkeep.hpp"
@@ -51,6 +53,8 @@ class Driver final : private ConnectionOwner {
   std::size_t fetch(std::span<const FetchRequest> requests);
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
   void leave(Ms flush_for);
+  void stop();
+  void hold(std::set<Address> addresses) { held_.request(std::move(addresses), *waker_); }
   [[nodiscard]] LogThread& log() { return log_thread_; }
   [[nodiscard]] TlsStats tls_stats() const;
   [[nodiscard]] std::uint16_t port() const { return port_; }
@@ -75,6 +79,7 @@ class Driver final : private ConnectionOwner {
   void arm(SteadyMs now);
   [[nodiscard]] bool is_done(SteadyMs now);
   void drop_all(const std::string& reason);
+  void hold_connections();
   void tune_congestion(SteadyMs now);
   void check_descriptors(SteadyMs now);
   void shut_down();
@@ -161,6 +166,7 @@ class Driver final : private ConnectionOwner {
   std::atomic<bool> is_guest_{false};
   std::atomic<bool> is_joining_{false};  // Caches NodeStatus::is_joining. Once false, it stays false.
   std::atomic<bool> failed_{false};      // An allocation failed, so all connections must be dropped.
+  HeldAddresses held_;
 
   // Only the loop thread uses the following members, except for `waker_` and `is_alone_`.
   UvLoop loop_;

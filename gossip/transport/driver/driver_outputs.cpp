@@ -53,6 +53,10 @@ void Driver::perform(Dial& dial) {
         Lost{dial.link, "it is beyond loopback, and this node has neither secrets nor TLS files"});
     return;
   }
+  if (held_.contains(dial.address)) {
+    events_.emplace_back(Lost{dial.link, uv_strerror(UV_ENETUNREACH)});
+    return;
+  }
   auto connection = Connection::dial(loop_.get(), *this, make_tls_link(TlsRole::dials, dial.address),
                                      dial.link, dial.address, error);
   if (connection) {

@@ -96,9 +96,15 @@ bool Connection::tune_congestion() {
 }
 
 void Connection::resume_reading() {
+  if (is_held_) return;
   is_paused_ = false;
   if (state_ == State::open && decompressor_) finish_delivery();
   if (state_ == State::open && !is_paused_) uv_read_start(stream(), on_alloc, on_read);
+}
+
+void Connection::hold() {
+  is_held_ = true;
+  uv_read_stop(stream());
 }
 
 void Connection::send(Frame frame, bool is_compressed) {
@@ -147,7 +153,7 @@ bool Connection::has_output() const {
 
 Connection::Flushed Connection::flush() {
   Flushed flushed;
-  if (state_ == State::dialling || state_ == State::closed) return flushed;
+  if (state_ == State::dialling || state_ == State::closed || is_held_) return flushed;
   std::size_t written = 0;
   while (in_flight_ == 0 && has_output()) {
     flushed.again = written >= written_per_turn_max;

@@ -67,6 +67,12 @@ class Connection {
 
   void start(LinkId link);
   void resume_reading();
+  [[nodiscard]] bool is_open() const { return state_ == State::open; }
+  /// Stops reading and writing, so that both ends see a silent link. Requires is_open().
+  void hold();
+  /// Ends hold(). The owner must then call resume_reading() and flush().
+  void release() { is_held_ = false; }
+  [[nodiscard]] bool is_held() const { return is_held_; }
 
   /// Runs one step of the TLS handshake; call flush() afterwards. After the last step, calls the owner's
   /// connected() if the connection was dialled, and received() if data came with the handshake.
@@ -149,6 +155,7 @@ class Connection {
   int reads_ = 0, pieces_ = 0;  // Numbers of reads and of decompressed pieces during the loop turn `turn_`.
   std::uint64_t turn_ = 0;
   bool is_paused_ = false;  // The owner has yet to call resume_reading().
+  bool is_held_ = false;    // A test has partitioned the network.
   SteadyMs give_up_at_{};
   bool is_tuned_ = false;  // The kernel has been asked to use BBR congestion control.
 
