@@ -142,4 +142,8 @@ std::vector<KindReads> Inspector::reads_by_label(const Cache& cache) {
   return cache.impl().usage_book.reads_by_label(cache.impl().port.steady());
 }
 
+bool Inspector::is_open(const Cache& cache) { return cache.impl_ && !cache.impl_->is_closed(); }
+
+WriteToken Inspector::token_of(const crdt::Stamp& stamp) { return Cache::Impl::token_of(stamp); }
+
 }  // namespace geolru

@@ -1,4 +1,4 @@
-// lib/inspect.hpp – looks below a Cache, for metrics, the demo and the tests. Not installed. Thread-safe.
+// lib/inspect.hpp – looks below a Cache, for metrics, TestCluster, the demo and the tests. Not installed. Thread-safe.
 #pragma once
 
 #include <geolru/cache.hpp>
@@ -15,6 +15,9 @@ struct Inspector {
   [[nodiscard]] static gossip::Loop& loop(Cache& cache);
   [[nodiscard]] static gossip::NodeClock& clock(Cache& cache);
   [[nodiscard]] static std::vector<KindReads> reads_by_label(const Cache& cache);
+  /// Returns false if the cache is closed, or was inherited by a forked child.
+  [[nodiscard]] static bool is_open(const Cache& cache);
+  [[nodiscard]] static WriteToken token_of(const crdt::Stamp& stamp);
 };
 
 }  // namespace geolru

@@ -58,6 +58,7 @@ lib_sources = files(
   'role/member_role.cpp',
   'snapshot_dir.cpp',
   'members_file.cpp',
+  'test_cluster.cpp',
   'value.cpp',
   'waiting.cpp',
   'write_throttle.cpp',

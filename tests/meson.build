@@ -250,6 +250,7 @@ lib_tests = files(
   'lib/key_rules_test.cpp',
   'lib/url_test.cpp',
   'lib/start_warnings_test.cpp',
+  'lib/test_cluster_test.cpp',
   'lib/threads_test.cpp',
   'lib/typed_load_test.cpp',
   'lib/typed_test.cpp',
