@@ -20,6 +20,7 @@ core_sources = files(
   'core/reader.cpp',
   'core/reports.cpp',
   'core/shelf.cpp',
+  'core/test_cluster.cpp',
 )
 core_exports = meson.current_source_dir() / 'core/exports.map'
 

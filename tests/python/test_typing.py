@@ -15,6 +15,11 @@ geolru.Cache(capacity_byte=1)  # error
 geolru.Cache.from_env(regoin="eu")  # error
 geolru.Cache.from_env(region="eu").close()
 
+with geolru.TestCluster(["eu", "us"], ttl=600) as cluster:
+    cluster["eu"].erase("key")
+    cluster["eu"].nothing  # error
+    cluster.cut(["eu"])  # error
+
 @cache.cached(ignore=["session"])
 def order(session: object, number: int) -> str: return ""
 

@@ -54,7 +54,7 @@ Ref create_module() {
       PyModule_AddStringConstant(module.get(), "version", GEOLRU_VERSION) != 0)
     throw ErrorIsSet{};
   for (const auto define : {define_mailbox, define_call, define_options, define_node, define_atomic,
-                            define_watch, define_reader, define_shelf})
+                            define_watch, define_reader, define_shelf, define_test_cluster})
     define(module.get());
   return module;
 }

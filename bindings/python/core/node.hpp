@@ -24,6 +24,9 @@ class Node {
         confirms_writes_{std::exchange(options.confirm_writes, follows_ && options.confirm_writes) &&
                          !(options.listen.empty() && options.seeds.empty())},
         cache_{without_gil([&] { return std::make_unique<Cache>(std::move(options)); })} {}
+  /// Shares a member of a TestCluster. That member has no neighbours, so its confirmations never wait.
+  Node(std::shared_ptr<Cache> member, bool confirms_writes)
+      : follows_{false}, confirms_writes_{confirms_writes}, cache_{std::move(member)} {}
   ~Node() {
     without_gil([this] { cache_.reset(); });
   }
@@ -56,8 +59,15 @@ class Node {
   const bool follows_;
   const bool confirms_writes_;
   bool is_retired_ = false;
-  std::unique_ptr<Cache> cache_;
+  std::shared_ptr<Cache> cache_;
 };
+
+template <>
+inline constexpr bool survives_fork<Options> = true;
+
+/// Returns a log function that posts `log(level, text)` to a `_core.Mailbox`. While the mailbox is full, it counts
+/// the lost lines.
+[[nodiscard]] decltype(Options::log) log_into(PyObject* mailbox, PyObject* log);
 
 /// Adds `_core.Options` and `_core.Clock`.
 void define_options(PyObject* module);
@@ -71,6 +81,8 @@ void define_watch(PyObject* module);
 void define_shelf(PyObject* module);
 /// Adds `_core.Reader`, the base class of `geolru.Cache`.
 void define_reader(PyObject* module);
+/// Adds `_core.TestCluster`.
+void define_test_cluster(PyObject* module);
 
 /// The methods of `_core.Node` that take a Python function.
 [[nodiscard]] Methods callback_methods();

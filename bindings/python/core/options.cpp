@@ -16,14 +16,9 @@ using SharedClock = std::shared_ptr<ManualClock>;
 
 template <>
 inline constexpr bool survives_fork<SharedClock> = true;
-template <>
-inline constexpr bool survives_fork<Options> = true;
 
-namespace {
-
-/// Returns a log function that posts `log(level, text)`. While the mailbox is full, it counts the lost lines.
-auto log_into(SharedMailbox mailbox, Kept log) {
-  return [mailbox = std::move(mailbox), log = std::move(log), lost = std::size_t{0}](
+decltype(Options::log) log_into(PyObject* mailbox, PyObject* log) {
+  return [mailbox = Box<SharedMailbox>::unwrap(mailbox), log = Kept{log}, lost = std::size_t{0}](
              LogLevel level, std::string_view line) mutable {
     const auto post = [&](LogLevel severity, std::string text) {
       return mailbox->offer([log = log, severity, text = std::move(text)] {
@@ -36,6 +31,8 @@ auto log_into(SharedMailbox mailbox, Kept log) {
     if (!post(level, std::string{line})) ++lost;
   };
 }
+
+namespace {
 
 Ref clock_create(Arguments) {
   return Box<SharedClock>::wrap(std::make_unique<SharedClock>(std::make_shared<ManualClock>()));
@@ -139,8 +136,7 @@ Ref options_open(Options& given, Arguments arguments) {
   Options options = given;
   options.snapshot_dir = bytes_of(arguments[3]);
   options.log = log_to_stderr;
-  if (arguments[0] != Py_None)
-    options.log = log_into(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});
+  if (arguments[0] != Py_None) options.log = log_into(arguments[0], arguments[1]);
   if (flag_of(arguments[2]) && !(options.listen.empty() && options.seeds.empty())) {
     // The caller closes this lone member at once. It then acts like any cache that has left its cluster.
     options.follow = false;

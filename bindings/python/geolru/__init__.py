@@ -22,6 +22,7 @@ from ._decisions import KEEP, Unreachable
 from ._options import Duration, Key, Loaded, ManualClock, Reach, WriteToken
 from ._protocols import CachedFunction
 from ._records import Event, Found, Health, Member, Problem, Staleness, Stats, Usage, Why
+from ._test_cluster import TestCluster
 from ._warnings import AmbiguousKeyWarning, ResultTypeWarning
 from ._watch import Subscription
 from ._workers import open_all
@@ -29,5 +30,5 @@ from ._workers import open_all
 __all__ = [
     "KEEP", "AmbiguousKeyWarning", "Cache", "CachedFunction", "Codec", "Duration", "Event", "Found", "Health",
     "Key", "Loaded", "ManualClock", "Member", "Problem", "Reach", "ResultTypeWarning", "Staleness", "Stats",
-    "Subscription", "Unreachable", "Usage", "Why", "WriteToken", "__version__", "open_all",
+    "Subscription", "TestCluster", "Unreachable", "Usage", "Why", "WriteToken", "__version__", "open_all",
 ]

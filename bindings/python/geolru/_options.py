@@ -260,8 +260,9 @@ def variable(option: str) -> str:
     return os.environ.get(f"GEOLRU_{option.upper()}", "").strip()
 
 
-def parse(given: Mapping[str, Any], from_env: bool, url: str | None = None) -> _core.Options:
-    """Returns checked options. Raises TypeError for an unknown name, and ValueError for a bad value."""
+def parse(given: Mapping[str, Any], from_env: bool, url: str | None = None,
+          is_checked: bool = True) -> _core.Options:
+    """Returns the options. Raises TypeError for an unknown name, and ValueError for a bad value."""
     options = _core.options()
     options.set("share_port", "true")
     if (clock := given.get("clock")) is not None:
@@ -273,5 +274,6 @@ def parse(given: Mapping[str, Any], from_env: bool, url: str | None = None) -> _
     arguments = tuple(_names_and_texts({**given, "clock": None}))
     for warning in options.merge(None if url is None else os.fsencode(url), from_env, arguments):
         _warn_once(warning)
-    options.check()
+    if is_checked:
+        options.check()
     return options

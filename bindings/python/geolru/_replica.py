@@ -34,7 +34,7 @@ _POLL = 0.005
 _FETCH_PART = 512
 
 
-def _log_line(log: Log, level: int, text: str) -> None:
+def log_line(log: Log, level: int, text: str) -> None:
     log(_LEVELS[level], _errors.shown_line(text))
 
 
@@ -88,7 +88,8 @@ _FOLLOWER = Role(joins=False, is_ready_alone=False, writes_wait=True, has_own_en
 
 class Replica:
     def __init__(self, options: _core.Options, codec: Codec, log: Log, is_closed: bool,
-                 prefers_newest_snapshot: bool) -> None:
+                 prefers_newest_snapshot: bool, node: _core.Node | None = None) -> None:
+        """Opens a node with `options`, unless `node` is given."""
         self.process = _process.current()
         self.codec = codec
         self.mailbox = self.process.calls.mailbox
@@ -109,10 +110,10 @@ class Replica:
         self._is_green = not inspect.isbuiltin(threading.get_ident)  # gevent has patched the threads.
         self.has_threads = not _process.is_uwsgi_master()
         mailbox = self.process.log.mailbox if self.has_threads else None
-        open_node = functools.partial(options.open, mailbox, functools.partial(_log_line, log), is_closed)
+        open_node = functools.partial(options.open, mailbox, functools.partial(log_line, log), is_closed)
         snapshots = b"" if is_closed else summary["snapshot_dir"]
-        self.node = (_snapshots.open_in_free_directory(open_node, snapshots, prefers_newest_snapshot)
-                     if snapshots else open_node(b""))
+        self.node = node or (_snapshots.open_in_free_directory(open_node, snapshots, prefers_newest_snapshot)
+                             if snapshots else open_node(b""))
         if is_closed and self.has_cluster:
             self.node.close()
         self.outage = Outage(self.node)
