@@ -1,5 +1,5 @@
 // tests/lib/health_test.cpp – readiness, reading one's own write elsewhere, and the last writes of a cache that closes.
-#include <geolru/cache.hpp>
+#include <geolru/test_cluster.hpp>
 
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
@@ -65,8 +65,8 @@ TEST_CASE("health: a stranger with a wrong secret does not explain an unreachabl
 }
 
 TEST_CASE("wait_applied: a token from another region lets a node read that write", "[lib][net]") {
-  Cache east{{.region = "east", .listen = "127.0.0.1:0"}};
-  Cache west{{.region = "west", .listen = "127.0.0.1:0", .seeds = {seed_of(east)}}};
+  TestCluster cluster{{"east", "west"}};
+  Cache &east = cluster["east"], &west = cluster["west"];
   WriteToken token;
   for (int i = 0; i < 50; ++i) {
     token = WriteToken::from_string(east.set("key", std::to_string(i)).to_string()).value();

@@ -7,6 +7,8 @@
 #include <string>
 #include <thread>
 
+#include <geolru/test_cluster.hpp>
+
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 
@@ -79,13 +81,8 @@ TEST_CASE("fetch: what was evicted here comes from the node that holds it", "[li
 
 TEST_CASE("fetch: a loader is called when nobody has it, or when others are not to be asked", "[lib][net]") {
   for (const auto timeout : {0ms, 500ms}) {
-    Cache east{{.capacity_entries = 1, .region = "east", .listen = "127.0.0.1:0"}};
-    Cache west{{.capacity_entries = 1,
-                .region = "west",
-                .listen = "127.0.0.1:0",
-                .seeds = {address_of(east)},
-                .fetch_timeout = timeout}};
-    REQUIRE(eventually([&] { return linked(east, 1) && linked(west, 1); }));
+    TestCluster cluster{{"east", "west"}, {.capacity_entries = 1, .fetch_timeout = timeout}};
+    Cache &east = cluster["east"], &west = cluster["west"];
     west.set("a", "1");
     west.set("b", "2");
     REQUIRE(eventually([&] { return holds(east, "b", "2"); }));

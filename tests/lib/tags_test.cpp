@@ -2,7 +2,7 @@
 #include <array>
 #include <stdexcept>
 
-#include <geolru/cache.hpp>
+#include <geolru/test_cluster.hpp>
 
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
@@ -58,15 +58,11 @@ TEST_CASE("tags: more than eight different ones are refused, and nothing is writ
 }
 
 TEST_CASE("tags: one record erases a group in another region", "[lib][net][tags]") {
-  Cache east{{.region = "east", .listen = "127.0.0.1:0"}};
-  Cache west{{.region = "west",
-              .listen = "127.0.0.1:0",
-              .seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(east).port())}}};
-  WriteToken token;
-  for (int i = 0; i < 100; ++i)
-    token = east.set(std::to_string(i), "v", {.tags = {i % 2 == 0 ? "even" : "odd"}});
-  REQUIRE(west.wait_applied(token, 20s));
-  REQUIRE(east.wait_applied(west.erase_tag("odd"), 20s));
+  TestCluster cluster{{"east", "west"}};
+  Cache& east = cluster["east"];
+  for (int i = 0; i < 100; ++i) east.set(std::to_string(i), "v", {.tags = {i % 2 == 0 ? "even" : "odd"}});
+  cluster.settle();
+  REQUIRE(east.wait_applied(cluster["west"].erase_tag("odd"), 20s));
   for (int i = 0; i < 100; ++i) CHECK(east.contains(std::to_string(i)) == (i % 2 == 0));
 }
 

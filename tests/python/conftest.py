@@ -57,6 +57,12 @@ def clock():
 
 
 @pytest.fixture
+def cluster():
+    with geolru.TestCluster(["eu", "us"]) as regions:
+        yield regions
+
+
+@pytest.fixture
 def node():
     """Opens nodes on loopback. Each joins the first one, and is ready."""
     opened = []

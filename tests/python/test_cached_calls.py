@@ -141,8 +141,8 @@ def test_waiting_callers_share_a_result_that_is_not_stored(cache):
 
 @pytest.mark.parametrize("tags", [0, 7, 8])
 @pytest.mark.parametrize("key", [None, "order:{order_id}"])
-def test_invalidate_all_reaches_another_region_and_leaves_all_tags_to_the_user(node, key, tags):
-    eu, us = node(region="eu"), node(region="us")
+def test_invalidate_all_reaches_another_region_and_leaves_all_tags_to_the_user(cluster, key, tags):
+    eu, us = cluster["eu"], cluster["us"]
     here, there = (each.cached(key=key, tags=list("abcdefgh")[:tags])(order) for each in (eu, us))
     other = eu.cached(fresh)
     before, kept = [here(None, number) for number in range(3)], other()

@@ -17,8 +17,8 @@ def fail(key):
     raise ConnectionError("the database is down")
 
 
-def test_an_erase_by_tag_reaches_another_region(node):
-    eu, us = node(region="eu"), node(region="us")
+def test_an_erase_by_tag_reaches_another_region(cluster):
+    eu, us = cluster["eu"], cluster["us"]
 
     @eu.cached(tags=["user:{user_id}"])
     def orders(user_id):

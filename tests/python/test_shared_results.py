@@ -84,8 +84,8 @@ def test_random_histories_give_the_same_results_as_decoded_hits():
     assert history(copy=False) == history(copy=True)
 
 
-def test_a_write_of_another_region_replaces_the_object(node):
-    eu, us = node(region="eu"), node(region="us")
+def test_a_write_of_another_region_replaces_the_object(cluster):
+    eu, us = cluster["eu"], cluster["us"]
     here, there = (each.cached(copy=False)(row) for each in (eu, us))
     assert here(1) is here(1)
     assert eu.wait_applied(there.set(Row("new"), 1), PATIENCE) and here(1) is here(1) == Row("new")
