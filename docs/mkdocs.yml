@@ -36,6 +36,7 @@ nav:
       - Locks and rate limits: guide/locks-and-rate-limits.md
       - Serialization: guide/serialization.md
       - Regions: guide/regions.md
+      - Boost.Asio and Beast: guide/asio.md
       - Testing: guide/testing.md
   - Integrations:
       - C++: integrations/cpp.md

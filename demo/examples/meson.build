@@ -11,6 +11,9 @@ sqlite_dep = dependency('sqlite3', required : with_demo)
 if http_dep.found() and sqlite_dep.found()
   examples += {'web_service' : [http_dep, sqlite_dep]}
 endif
+if has_boost or with_tests.enabled()
+  examples += {'beast_service' : [threads_dep]}
+endif
 
 example_programs = []
 foreach name, needs : examples
