@@ -3,6 +3,7 @@
 
 #include <array>
 
+#include "crdt/base/thread_sanitizer.hpp"
 #include "lib/cache_impl.hpp"
 #include "lib/config/setup.hpp"
 #include "lib/inspect.hpp"
@@ -12,6 +13,9 @@ namespace geolru {
 Cache::Cache(Options options) {
   Setup setup = prepare(options);
   ForkRegistration::require_handlers();
+  // ThreadSanitizer does not see libuv close the loop's descriptors. If it saw them being opened, it would
+  // report a race in the next thread that gets one of their numbers.
+  const crdt::tsan::Unchecked unchecked;
   impl_ = std::make_unique<Impl>(std::move(setup), std::move(options));
   // In a forked child this object becomes empty, and the state shared with the parent is never destroyed.
   impl_->fork_registration.emplace(

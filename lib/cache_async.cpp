@@ -4,6 +4,7 @@
 #include <geolru/async_forms.hpp>
 #include <geolru/cache.hpp>
 
+#include "crdt/base/thread_sanitizer.hpp"
 #include "lib/atomic/running.hpp"
 #include "lib/cache_impl.hpp"
 #include "lib/role/follower_operations.hpp"
@@ -24,7 +25,10 @@ class Gathering {
     end();
   }
   void end() {
-    if (--open_ == 0) deliver(std::exchange(done_, {}), std::move(values_), std::move(error_));
+    crdt::tsan::note_release(&open_);
+    if (--open_ != 0) return;
+    crdt::tsan::note_acquire(&open_);
+    deliver(std::exchange(done_, {}), std::move(values_), std::move(error_));
   }
 
  private:

@@ -8,6 +8,8 @@
 #include <mutex>
 #include <utility>
 
+#include "crdt/base/thread_sanitizer.hpp"
+
 #if defined(__clang__)
 #define GEOLRU_THREAD_SAFETY(attribute) __attribute__((attribute))
 #else
@@ -36,10 +38,14 @@ class CAPABILITY("mutex") AdaptiveMutex {
   }
   [[nodiscard]] bool try_lock() TRY_ACQUIRE(true) {
     std::uint32_t state = state_.load(std::memory_order_relaxed);
-    return state == free &&
-           state_.compare_exchange_strong(state, held, std::memory_order_acquire, std::memory_order_relaxed);
+    if (state != free ||
+        !state_.compare_exchange_strong(state, held, std::memory_order_acquire, std::memory_order_relaxed))
+      return false;
+    tsan::note_acquire(this);
+    return true;
   }
   void unlock() RELEASE() {
+    tsan::note_release(this);
     if (state_.exchange(free, std::memory_order_release) == slept_for) [[unlikely]]
       wake_one();
   }
@@ -59,6 +65,7 @@ class CAPABILITY("mutex") AdaptiveMutex {
     // A thread that slept may not be the only one, and so leaves the state as if others slept.
     while (state_.exchange(slept_for, std::memory_order_acquire) != free)
       state_.wait(slept_for, std::memory_order_relaxed);
+    tsan::note_acquire(this);
   }
   [[gnu::noinline]] void wake_one() { state_.notify_one(); }
 
@@ -75,8 +82,14 @@ class CAPABILITY("mutex") AdaptiveMutex {
 
 class CAPABILITY("mutex") Mutex {
  public:
-  void lock() ACQUIRE() { mutex_.lock(); }
-  void unlock() RELEASE() { mutex_.unlock(); }
+  void lock() ACQUIRE() {
+    mutex_.lock();
+    tsan::note_acquire(&mutex_);
+  }
+  void unlock() RELEASE() {
+    tsan::note_release(&mutex_);
+    mutex_.unlock();
+  }
 
  private:
   friend class WaitableLock;
@@ -98,27 +111,48 @@ class SCOPED_CAPABILITY Lock {
 /// The same, and may let go of it meanwhile, also to wait for a condition.
 class SCOPED_CAPABILITY WaitableLock {
  public:
-  explicit WaitableLock(Mutex& mutex) ACQUIRE(mutex) : lock_{mutex.mutex_} {}
-  ~WaitableLock() RELEASE() {}  // NOLINT(modernize-use-equals-default): the attribute needs a body
+  explicit WaitableLock(Mutex& mutex) ACQUIRE(mutex) : lock_{mutex.mutex_} {
+    tsan::note_acquire(lock_.mutex());
+  }
+  ~WaitableLock() RELEASE() {
+    if (lock_.owns_lock()) tsan::note_release(lock_.mutex());
+  }
   WaitableLock(WaitableLock&&) = delete;
 
-  void lock() ACQUIRE() { lock_.lock(); }
-  void unlock() RELEASE() { lock_.unlock(); }
+  void lock() ACQUIRE() {
+    lock_.lock();
+    tsan::note_acquire(lock_.mutex());
+  }
+  void unlock() RELEASE() {
+    tsan::note_release(lock_.mutex());
+    lock_.unlock();
+  }
 
   template <typename Condition>
   void wait(std::condition_variable& changed, Condition holds) {
-    changed.wait(lock_, std::move(holds));
+    changed.wait(lock_, with_notes(std::move(holds)));
   }
   template <typename Time, typename Condition>
   bool wait_for(std::condition_variable& changed, Time at_most, Condition holds) {
-    return changed.wait_for(lock_, at_most, std::move(holds));
+    return changed.wait_for(lock_, at_most, with_notes(std::move(holds)));
   }
   template <typename Time, typename Condition>
   bool wait_until(std::condition_variable& changed, Time until, Condition holds) {
-    return changed.wait_until(lock_, until, std::move(holds));
+    return changed.wait_until(lock_, until, with_notes(std::move(holds)));
   }
 
  private:
+  /// A wait evaluates its condition before each release of the mutex, and after each reacquisition.
+  template <typename Condition>
+  auto with_notes(Condition holds) {
+    return [mutex = lock_.mutex(), condition = std::move(holds)]() NOT_CHECKED {
+      tsan::note_acquire(mutex);
+      const bool is_met = condition();
+      tsan::note_release(mutex);
+      return is_met;
+    };
+  }
+
   std::unique_lock<std::mutex> lock_;
 };
 

@@ -1,5 +1,6 @@
 #include "crdt/memory/block.hpp"
 
+#include "crdt/base/thread_sanitizer.hpp"
 #include "crdt/limits.hpp"
 
 namespace geolru::crdt {
@@ -26,6 +27,7 @@ Block* Block::make_in(void* memory, Home home, std::string_view key, std::string
   if (!value.empty()) std::memcpy(to + key.size(), value.data(), value.size());
   if (!attributes.empty())
     std::memcpy(to + key.size() + value.size() + stamp_bytes(is_load), attributes.data(), attributes.size());
+  tsan::note_release(block);  // A reader that finds the block without a lock acquires it.
   return block;
 }
 

@@ -1,6 +1,7 @@
 #include "crdt/store/caller_store.hpp"
 
 #include "crdt/base/flatten.hpp"
+#include "crdt/base/thread_sanitizer.hpp"
 #include "crdt/store/store_hold.hpp"
 #include "crdt/store/store_read.hpp"
 
@@ -14,8 +15,10 @@ BlockRef CallerStore::get(std::string_view key, WallMs wall) {
 BlockRef CallerStore::get_held(std::string_view key, WallMs wall) {
   const EpochDomain::Guard reading = begin_reading();
   const Lookup wanted = prepare(reading, key);
-  return BlockRef::share(
-      wanted.shard->look_up_held(wanted.probe, wanted.cleared_at, wanted.place, key, clock_.now(wall)));
+  const Block* const held =
+      wanted.shard->look_up_held(wanted.probe, wanted.cleared_at, wanted.place, key, clock_.now(wall));
+  if (held != nullptr) tsan::note_acquire(held);
+  return BlockRef::share(held);
 }
 
 std::optional<Ms> CallerStore::ttl(std::string_view key, WallMs wall) {

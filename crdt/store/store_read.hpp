@@ -4,6 +4,7 @@
 // waits for memory.
 #pragma once
 
+#include "crdt/base/thread_sanitizer.hpp"
 #include "crdt/shard/shard.hpp"
 #include "crdt/store/store_core.hpp"
 
@@ -35,6 +36,7 @@ inline StoreCore::Lookup StoreCore::prepare(const EpochDomain::Guard&, std::stri
   const WallMs now = clock_.now(wall);
   const Block* block = wanted.shard->look_up(wanted.probe, wanted.cleared_at, wanted.place, key, now);
   if (block != nullptr) [[likely]] {
+    tsan::note_acquire(block);
     if (const std::uint32_t draw = reading.count_hit(); draw < CallSamples::hit_draw_end) [[unlikely]]
       samples_.note_hit(*block, draw);
   } else {

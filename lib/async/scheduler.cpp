@@ -52,10 +52,11 @@ class Scheduler::Polling {
 
 bool Scheduler::depends_on_this_thread() { return Polling::is_this_thread_needed(); }
 
-void Scheduler::start_here(const std::shared_ptr<Job>& job) {
+void Scheduler::start_here(std::shared_ptr<Job> job) {
   crdt::WaitableLock lock{mutex_};
   add(job, no_deadline);
-  static_cast<void>(run(*job, lock));
+  // The agenda owns a parked job, so the thread that finishes the job also destroys the job's callback.
+  if (run(*job, lock) && job->state_ == Job::State::parked) job.reset();
 }
 
 void Scheduler::start_in_background(const std::shared_ptr<Job>& job) {

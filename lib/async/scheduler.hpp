@@ -28,7 +28,7 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
 
   /// Polls a new job on the calling thread. Throws, without having polled it, std::length_error if there are
   /// `jobs_max` jobs, and std::logic_error once `stop` was called.
-  void start_here(const std::shared_ptr<Job>& job);
+  void start_here(std::shared_ptr<Job> job);
   /// Leaves the first poll to a thread of the scheduler. Throws like `start_here` and `require_thread`.
   void start_in_background(const std::shared_ptr<Job>& job);
 

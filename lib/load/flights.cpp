@@ -165,6 +165,7 @@ void Flights::end(std::string_view key, Seat& seat, Flight::Outcome outcome) {
   }
   seat.leads = false;
   seat.load.reset();
+  kept_errors_.keep(outcome.error);
   Flight& flight = *seat.flight;
   const crdt::Lock lock{flight.mutex_};
   flight.outcome_ = std::move(outcome);

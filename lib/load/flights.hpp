@@ -24,6 +24,7 @@
 #include "crdt/base/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
 #include "lib/async/wakeup.hpp"
+#include "lib/load/kept_errors.hpp"
 #include "lib/load/miss.hpp"
 
 namespace geolru {
@@ -189,6 +190,7 @@ class Flights {
 
   crdt::CallerStore& store_;
   const gossip::Port& port_;
+  KeptErrors kept_errors_;
   std::array<Part, 16> in_flight_;
 };
 

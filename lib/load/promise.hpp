@@ -8,6 +8,7 @@
 #include <geolru/arguments.hpp>
 #include <geolru/async.hpp>
 
+#include "crdt/base/thread_sanitizer.hpp"
 #include "lib/async/scheduler.hpp"
 
 namespace geolru {
@@ -31,6 +32,7 @@ class __attribute__((visibility("hidden"))) LoadPromise::Receiver : public Sched
   void receive(Reply reply) {
     if (is_inherited()) return;
     reply_ = std::move(reply);
+    crdt::tsan::note_release(&has_reply_);
     has_reply_.store(true, std::memory_order_release);
     poll_here();
   }
@@ -44,7 +46,11 @@ class __attribute__((visibility("hidden"))) LoadPromise::Receiver : public Sched
  protected:
   [[nodiscard]] bool has_caller_left() const { return has_caller_left_; }
   /// Returns null until the promise is fulfilled or dropped.
-  [[nodiscard]] Reply* reply() { return has_reply_.load(std::memory_order_acquire) ? &reply_ : nullptr; }
+  [[nodiscard]] Reply* reply() {
+    if (!has_reply_.load(std::memory_order_acquire)) return nullptr;
+    crdt::tsan::note_acquire(&has_reply_);
+    return &reply_;
+  }
   /// Prepares for the reply to another promise. The last promise must have replied.
   void forget_reply() { has_reply_ = false; }
 
