@@ -1,5 +1,6 @@
 # Lets CMake projects use geolru by FetchContent or add_subdirectory, as the target geolru::geolru.
-# Meson does the build, with the project's compiler, flags and build type. To work on geolru, use Meson directly.
+# Meson does the build, with the project's compiler, CMAKE_CXX_FLAGS and build type, and with those of its other options
+# that select a standard library or a sanitizer. To work on geolru, use Meson directly.
 cmake_minimum_required(VERSION 3.18...3.31)
 project(geolru LANGUAGES CXX)
 
@@ -32,38 +33,58 @@ else()
   set(buildtype release)
 endif()
 
-set(build "${PROJECT_BINARY_DIR}/meson")
 if(GEOLRU_STATIC)
   set(kind static)
-  set(library "${build}/lib/libgeolru.a")
+  set(library lib/libgeolru.a)
 else()
   set(kind shared)
-  set(library "${build}/lib/libgeolru.so")
+  set(library lib/libgeolru.so)
 endif()
 
+# Configurations may differ in their flags, so each has its own folder. Before CMake 3.20 they must take turns in one.
+get_property(is_multi_config GLOBAL PROPERTY GENERATOR_IS_MULTI_CONFIG)
+set(folder "${PROJECT_BINARY_DIR}/meson")
+set(build "${folder}")
+set(configurations "")
+if(is_multi_config AND CMAKE_VERSION VERSION_GREATER_EQUAL 3.20)
+  set(build "${folder}-$<CONFIG>")
+  set(configurations ${CMAKE_CONFIGURATION_TYPES})
+endif()
+
+# Only a compiler's command line shows all of the project's options, with their generator expressions evaluated. This
+# target inherits those options, and a script takes the compiler's place to record the few that geolru needs.
+set(scripts "${PROJECT_SOURCE_DIR}/packaging/cmake")
+file(CONFIGURE OUTPUT flags.cpp CONTENT "")
+add_library(geolru_flags OBJECT EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/flags.cpp")
+set_property(TARGET geolru_flags PROPERTY CXX_COMPILER_LAUNCHER sh "${scripts}/record-flags")
+foreach(inherited AUTOMOC AUTOUIC CXX_CLANG_TIDY CXX_CPPCHECK CXX_CPPLINT CXX_INCLUDE_WHAT_YOU_USE CXX_SCAN_FOR_MODULES
+    EXPORT_COMPILE_COMMANDS LINK_LIBRARIES RULE_LAUNCH_COMPILE UNITY_BUILD)
+  set_property(TARGET geolru_flags PROPERTY ${inherited} "")
+endforeach()
+
 string(JOIN " " compiler ${CMAKE_CXX_COMPILER_LAUNCHER} "'${CMAKE_CXX_COMPILER}'" ${CMAKE_CXX_COMPILER_ARG1})
-include(ExternalProject)
-ExternalProject_Add(geolru_meson
-  SOURCE_DIR "${PROJECT_SOURCE_DIR}"
-  BINARY_DIR "${build}"
-  # This step runs again when an argument changes. Meson then needs an empty folder to adopt a new compiler.
-  CONFIGURE_COMMAND "${CMAKE_COMMAND}" -E rm -rf "${build}/meson-private"
+add_custom_target(geolru_meson ALL
   COMMAND "${CMAKE_COMMAND}" -E env "CXX=${compiler}" "CXXFLAGS=${CMAKE_CXX_FLAGS}"
-    "${GEOLRU_MESON}" setup "${build}" "${PROJECT_SOURCE_DIR}" --buildtype=${buildtype} --default-library=${kind}
-    -Dcompression=${compression} ${GEOLRU_MESON_OPTIONS}
-  BUILD_COMMAND "${GEOLRU_MESON}" compile -C "${build}"
-  BUILD_ALWAYS ON
-  BUILD_BYPRODUCTS "${library}"
-  USES_TERMINAL_BUILD ON
-  INSTALL_COMMAND "")
+    sh "${scripts}/run-meson" "${GEOLRU_MESON}" "$<TARGET_OBJECTS:geolru_flags>" "${build}" "${PROJECT_SOURCE_DIR}"
+    --buildtype=${buildtype} --default-library=${kind} -Dcompression=${compression} ${GEOLRU_MESON_OPTIONS}
+  BYPRODUCTS "${build}/${library}"
+  COMMENT "Building geolru with Meson"
+  USES_TERMINAL VERBATIM)
+add_dependencies(geolru_meson geolru_flags)
 
 string(TOUPPER ${kind} type)
 add_library(geolru::geolru ${type} IMPORTED GLOBAL)
 add_dependencies(geolru::geolru geolru_meson)
 set_target_properties(geolru::geolru PROPERTIES
-  IMPORTED_LOCATION "${library}"
+  IMPORTED_LOCATION "${folder}/${library}"
   INTERFACE_INCLUDE_DIRECTORIES "${PROJECT_SOURCE_DIR}/lib/include"
   INTERFACE_COMPILE_FEATURES cxx_std_20)
+foreach(configuration IN LISTS configurations)
+  string(TOUPPER ${configuration} suffix)
+  set_target_properties(geolru::geolru PROPERTIES
+    IMPORTED_LOCATION_${suffix} "${folder}-${configuration}/${library}"
+    MAP_IMPORTED_CONFIG_${suffix} ${configuration})
+endforeach()
 if(GEOLRU_STATIC)
   set_target_properties(geolru::geolru PROPERTIES IMPORTED_LINK_INTERFACE_LANGUAGES CXX)
   target_link_libraries(geolru::geolru INTERFACE PkgConfig::GEOLRU_NEEDS ${CMAKE_THREAD_LIBS_INIT})
