@@ -13,3 +13,16 @@ try() {
   said=$("$2" "$port" 2>&1) || { echo "$1: failed: $said"; exit 1; }
   echo "$1: ${said%%$'\n'*}"
 }
+
+# try_thread_sanitizer SUPPRESSIONS FLAG...: runs sanitized programs against the uninstrumented library that the flags name.
+try_thread_sanitizer() {
+  local pair program sanitized
+  for pair in threads:unguarded_loads hand_overs:unguarded_answers; do
+    program=${pair%:*}
+    quietly g++ -std=c++20 -O2 -fsanitize=thread "$(dirname "${BASH_SOURCE[0]}")/$program.cpp" -o "$scratch/$program" "${@:2}"
+    sanitized=(env TSAN_OPTIONS="suppressions=$1" timeout 120 "$scratch/$program")
+    quietly "${sanitized[@]}"
+    [[ $("${sanitized[@]}" racy 2>&1) == *"${pair#*:}"* ]] || { echo "The suppressions hide the race of $program."; exit 1; }
+    echo "ThreadSanitizer, $program: reports the program's race and no other"
+  done
+}

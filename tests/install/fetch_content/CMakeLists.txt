@@ -1,6 +1,9 @@
 cmake_minimum_required(VERSION 3.18)
 project(two_regions C CXX)
 
+add_compile_options(-fno-exceptions -Werror)
+add_compile_definitions($<$<CONFIG:Debug>:_GLIBCXX_DEBUG>)
+
 include(FetchContent)
 FetchContent_Declare(geolru GIT_REPOSITORY "${URL}" GIT_TAG "${REVISION}")
 FetchContent_MakeAvailable(geolru)
