@@ -28,6 +28,7 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/dispatch.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/executor_work_guard.hpp>
@@ -177,31 +178,26 @@ class Completion final : public Receiver<Result> {
  public:
   /// `presence` may be null.
   Completion(Handler handler, const Executor& executor, const std::shared_ptr<Presence>& presence)
-      : waiting_{executor, wait_with(std::move(handler), executor, presence)} {}
+      : waiting_{executor, Waiting{asio::prefer(executor, asio::execution::outstanding_work.tracked),
+                                   std::move(handler),
+                                   {presence.get(), Leave{presence}}}} {}
 
   void receive(Result result, std::exception_ptr error) override {
     waiting_.take([&](Waiting& waiting) {
       waiting.stay.reset();
-      asio::post(waiting.executor,
-                 asio::append(std::move(waiting.handler), std::move(error), std::move(result)));
+      asio::post(waiting.executor, [handler = std::move(waiting.handler), thrown = std::move(error),
+                                    value = std::move(result)]() mutable {
+        std::move(handler)(std::move(thrown), std::move(value));
+      });
     });
   }
 
  private:
   struct Waiting {
     Executor executor;  // Counts as work of its context.
-    asio::executor_work_guard<asio::associated_executor_t<Handler, Executor>> handler_work;
     Handler handler;
     std::unique_ptr<Presence, Leave> stay;
   };
-
-  static Waiting wait_with(Handler handler, const Executor& executor,
-                           const std::shared_ptr<Presence>& presence) {
-    return {asio::prefer(executor, asio::execution::outstanding_work.tracked),
-            asio::make_work_guard(asio::get_associated_executor(handler, executor)),
-            std::move(handler),
-            {presence.get(), Leave{presence}}};
-  }
 
   Kept<Waiting> waiting_;
 };
@@ -259,19 +255,26 @@ asio::awaitable<void> run_loader(std::shared_ptr<Loader> loader, Wanted wanted,
 }
 #pragma GCC diagnostic pop
 
+/// Returns a copy that shares no reference count with `executor`. Asio orders that count by a fence, which
+/// ThreadSanitizer does not see, so a shared copy that ends on another thread would look like a race.
+inline Executor unshared(const Executor& executor) {
+  return asio::prefer(executor, asio::execution::outstanding_work.untracked);
+}
+
 /// Returns an asynchronous loader for the cache, which runs `loader` on `executor`. The loader is not connected to
 /// the caller's cancellation.
 template <typename View, typename Promise, typename Loader>
 auto loader_on(const Executor& executor, Loader loader, std::shared_ptr<Presence> caller) {
   using Source = std::pair<Executor, std::shared_ptr<Loader>>;
-  auto source =
-      std::make_unique<Kept<Source>>(executor, Source{executor, std::make_shared<Loader>(std::move(loader))});
+  auto source = std::make_unique<Kept<Source>>(
+      executor, Source{unshared(executor), std::make_shared<Loader>(std::move(loader))});
   return [source = std::move(source), caller = std::move(caller)](View wanted, Promise promise) {
     const auto load = std::make_shared<RunningLoad<Promise>>(std::move(promise), caller);
     source->use([&](const Source& kept) {
       // `co_spawn` might begin the loader at once, inside the cache's call, so a post comes first.
-      asio::post(kept.first, [kept, load, copy = copy_wanted(wanted)]() mutable {
-        asio::co_spawn(kept.first, run_loader(kept.second, std::move(copy), load), asio::detached);
+      asio::post(kept.first, [own = unshared(kept.first), shared = kept.second, load,
+                              copy = copy_wanted(wanted)]() mutable {
+        asio::co_spawn(own, run_loader(shared, std::move(copy), load), asio::detached);
       });
     });
   };
@@ -305,21 +308,17 @@ class Initiation {
   /// `call` is an Awaitable, or a function that makes one from the caller's executor and Presence.
   template <typename Handler, typename Call>
   void operator()(Handler handler, Call call) const {
-    constexpr bool is_made = std::is_same_v<Call, Awaitable<Result>>;
-    const Executor executor = executor_of(handler);
-    auto slot = asio::get_associated_cancellation_slot(handler);
-    const auto presence = is_made ? nullptr : std::make_shared<Presence>();
-    const std::shared_ptr<Receiver<Result>> completion =
-        std::make_shared<Completion<Result, Handler>>(std::move(handler), executor, presence);
-    try {
-      if (slot.is_connected()) slot.assign(Cancel{completion, honoured_});
-      if constexpr (is_made) {
-        call.start(completion);
-      } else {
-        call(executor, presence).start(completion);
-      }
-    } catch (...) {
-      completion->receive({}, std::current_exception());
+    const auto slot = asio::get_associated_cancellation_slot(handler);
+    const auto own = asio::get_associated_executor(handler, fallback_);
+    if constexpr (std::is_convertible_v<decltype(own), Executor>) {
+      begin(std::move(handler), own, slot, std::move(call));
+    } else {  // For example, the executor of `use_future` has no context.
+      auto forward = [work = asio::make_work_guard(own), next = std::move(handler)](std::exception_ptr error,
+                                                                                    Result result) mutable {
+        asio::dispatch(work.get_executor(),
+                       asio::append(std::move(next), std::move(error), std::move(result)));
+      };
+      begin(std::move(forward), fallback_, slot, std::move(call));
     }
   }
 
@@ -335,12 +334,21 @@ class Initiation {
     asio::cancellation_type honoured;
   };
 
-  template <typename Handler>
-  [[nodiscard]] Executor executor_of(const Handler& handler) const {
-    if constexpr (std::is_convertible_v<asio::associated_executor_t<Handler, Executor>, Executor>) {
-      return asio::get_associated_executor(handler, fallback_);
-    } else {
-      return fallback_;  // For example, the executor of `use_future` has no context.
+  template <typename Handler, typename Slot, typename Call>
+  void begin(Handler handler, const Executor& executor, Slot slot, Call call) const {
+    constexpr bool is_made = std::is_same_v<Call, Awaitable<Result>>;
+    const auto presence = is_made ? nullptr : std::make_shared<Presence>();
+    const std::shared_ptr<Receiver<Result>> completion =
+        std::make_shared<Completion<Result, Handler>>(std::move(handler), executor, presence);
+    try {
+      if (slot.is_connected()) slot.assign(Cancel{completion, honoured_});
+      if constexpr (is_made) {
+        call.start(completion);
+      } else {
+        call(executor, presence).start(completion);
+      }
+    } catch (...) {
+      completion->receive({}, std::current_exception());
     }
   }
 
