@@ -8,6 +8,7 @@
 #include <map>
 #include <thread>
 
+#include <boost/asio/any_completion_handler.hpp>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/cancellation_signal.hpp>
@@ -376,6 +377,24 @@ TEST_CASE("asio: handlers and loaders run in their callers' strands, and callers
   CHECK(right == callers * keys);
   CHECK(astray == 0);
   CHECK(loads == keys);
+}
+
+TEST_CASE("asio: the loader of a type-erased handler runs in that handler's strand too", "[asio]") {
+  asio::io_context io;
+  Cache plain;
+  const auto strand = asio::make_strand(io);
+  std::vector<bool> in_strand;
+  const auto loader = [&]() -> awaitable<std::string> {
+    in_strand.push_back(strand.running_in_this_thread());
+    co_await sleep_for(1ms);
+    in_strand.push_back(strand.running_in_this_thread());
+    co_return "row";
+  };
+  asio::any_completion_handler<void(std::exception_ptr, std::optional<Value>)> handler{
+      asio::bind_executor(strand, [&](auto, auto) { in_strand.push_back(strand.running_in_this_thread()); })};
+  AsioCache{io.get_executor(), plain}.get_or_load("k", loader, {}, std::move(handler));
+  io.run();
+  CHECK(in_strand == std::vector{true, true, true});
 }
 
 // -- Cancellation --------------------------------------------------------------------------------------

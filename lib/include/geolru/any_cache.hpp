@@ -144,16 +144,16 @@ auto shared_function(Function function) {
 }
 
 /// Converts the options of a call that also accepts a TTL in their place.
-template <typename Options>
-Options options_or_ttl(std::type_identity_t<Options> options) {
-  return options;
-}
-template <typename Options, typename Rep, typename Period>
-Options options_or_ttl(std::chrono::duration<Rep, Period> ttl) {
-  if constexpr (std::is_same_v<Options, AtomicOptions>) {
-    return {.set = options_with_ttl(ttl)};
+template <typename Options, typename Given>
+Options options_or_ttl(Given given) {
+  if constexpr (std::is_convertible_v<Given, Options>) {
+    return given;
+  } else if constexpr (!requires { options_with_ttl(given); }) {
+    static_assert(sizeof(Given) == 0, "geolru: pass the options, a TTL or {} before the completion token");
+  } else if constexpr (std::is_same_v<Options, AtomicOptions>) {
+    return {.set = options_with_ttl(given)};
   } else {
-    return options_with_ttl(ttl);
+    return options_with_ttl(given);
   }
 }
 

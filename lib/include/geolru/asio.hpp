@@ -21,14 +21,13 @@
 #include <utility>
 
 #include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/append.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/associated_executor.hpp>
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/awaitable.hpp>
+#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
-#include <boost/asio/dispatch.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/executor_work_guard.hpp>
@@ -290,6 +289,34 @@ auto change_for(std::shared_ptr<Presence> caller, Change change) {
   };
 }
 
+/// Stands for an executor that any_io_executor cannot hold, such as that of `any_completion_handler` or
+/// `use_future`. It takes its context from `via`, and passes each function on to `own` from there.
+template <typename Own>
+class Relay {
+ public:
+  Relay(Executor via, Own own) : via_{std::move(via)}, own_{std::move(own)} {}
+
+  template <typename Function>
+  void execute(Function function) const {
+    asio::post(via_, asio::bind_executor(own_, std::move(function)));
+  }
+  [[nodiscard]] asio::execution_context& query(asio::execution::context_t) const noexcept {
+    return asio::query(via_, asio::execution::context);
+  }
+  [[nodiscard]] static constexpr asio::execution::blocking_t::never_t query(
+      asio::execution::blocking_t) noexcept {
+    return {};
+  }
+  [[nodiscard]] Relay require(asio::execution::outstanding_work_t::tracked_t tracked) const {
+    return {asio::prefer(via_, tracked), own_};
+  }
+  bool operator==(const Relay& other) const noexcept { return via_ == other.via_ && own_ == other.own_; }
+
+ private:
+  Executor via_;
+  Own own_;
+};
+
 /// The kinds of cancellation that a call honours. A write cannot promise to have had no effect.
 inline constexpr asio::cancellation_type any_kind = asio::cancellation_type::all;
 inline constexpr asio::cancellation_type with_effects =
@@ -312,13 +339,12 @@ class Initiation {
     const auto own = asio::get_associated_executor(handler, fallback_);
     if constexpr (std::is_convertible_v<decltype(own), Executor>) {
       begin(std::move(handler), own, slot, std::move(call));
-    } else {  // For example, the executor of `use_future` has no context.
-      auto forward = [work = asio::make_work_guard(own), next = std::move(handler)](std::exception_ptr error,
-                                                                                    Result result) mutable {
-        asio::dispatch(work.get_executor(),
-                       asio::append(std::move(next), std::move(error), std::move(result)));
+    } else {
+      auto with_work = [work = asio::make_work_guard(own), next = std::move(handler)](
+                           std::exception_ptr error, Result result) mutable {
+        std::move(next)(std::move(error), std::move(result));
       };
-      begin(std::move(forward), fallback_, slot, std::move(call));
+      begin(std::move(with_work), Relay{fallback_, own}, slot, std::move(call));
     }
   }
 
@@ -382,7 +408,8 @@ class AsioCache {
  public:
   using executor_type = boost::asio::any_io_executor;
 
-  /// `executor` serves the handlers that have no executor of their own. A TypedCache is copied.
+  /// `executor` serves the handlers that have no executor of their own, and passes on those whose executor
+  /// is no any_io_executor. A TypedCache is copied.
   AsioCache(executor_type executor, AnyCache& cache) : executor_{std::move(executor)}, cache_{cache} {}
 
   [[nodiscard]] executor_type get_executor() const noexcept { return executor_; }
