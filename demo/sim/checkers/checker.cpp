@@ -82,6 +82,7 @@ void Checker::started(NodeId node) {
 }
 
 void Checker::wrote(NodeId node, const Write& write) {
+  if (!is_checked(write.hash)) return;
   history_.add(write);
   if (world_.spec(node).store.key_rules.of(write.key) == crdt::KeyRule::database) rows_.insert(write.hash);
   note_clock_faults();
@@ -100,7 +101,7 @@ void Checker::delivering(NodeId to, NodeId, const gossip::Received* received, co
 }
 
 void Checker::read(NodeId node, const std::string& key, const std::optional<std::string>& value) {
-  if (!value) return;
+  if (!value || !is_checked(world_.hash(key))) return;
   const Write* write = history_.by_id(World::write_id(*value));
   if (!write) fail("a value that was never written", node, "key " + key + ": " + *value);
   if (write->key != key) fail("a value of another key", node, "key " + key + " serves " + text(*write));
@@ -300,6 +301,7 @@ void Checker::check_watermarks(NodeId node, NodeView& view) {
 }
 
 void Checker::check_key(NodeId node, NodeView& view, KeyHash hash) {
+  if (!is_checked(hash)) return;
   auto& store = world_.store(node);
   const auto held = store.peek(hash);
   if (!held) return;

@@ -25,6 +25,8 @@ struct CheckerOptions {
   std::string replay;              ///< What to type; empty: `geolru-sim --seed SEED`.
   Us everything_every{500'000};    ///< How often all keys of a node are looked at, not only those touched.
   Us invariants_every{5'000'000};  ///< And those of its engine and its store.
+  /// The history has every write of the keys that are checked, so a run of millions of requests needs a sample.
+  std::uint64_t one_key_of = 1;
 };
 
 class Checker final : public Watcher {
@@ -95,6 +97,9 @@ class Checker final : public Watcher {
     std::uint64_t catch_ups_before = 0;
   };
 
+  [[nodiscard]] bool is_checked(KeyHash hash) const {
+    return hash == crdt::clear_hash || static_cast<std::uint64_t>(hash) % options_.one_key_of == 0;
+  }
   [[nodiscard]] std::string text(const Write& write) const;
   void check_clock(NodeId node, NodeView& view);
   void note_clock_faults();
