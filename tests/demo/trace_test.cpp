@@ -5,6 +5,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 
 #include "demo/sim/faults/faults.hpp"
 #include "demo/sim/scenarios/plan.hpp"
@@ -20,7 +21,9 @@ namespace {
 using Keys = std::vector<std::string>;
 
 const std::string clean = "a 30 60 0\nb 40 0 15\na 30 60 20\n";
-const std::vector<Request> clean_requests{{0, 30, 60s, 0ms}, {1, 40, 0s, 15ms}, {0, 30, 60s, 20ms}};
+const std::vector<Request> clean_requests{{.key = 0, .bytes = 30, .ttl = 60s, .at = 0ms},
+                                          {.key = 1, .bytes = 40, .at = 15ms},
+                                          {.key = 0, .bytes = 30, .ttl = 60s, .at = 20ms}};
 
 /// The output of `gzip -n` and of `zstd` for the clean trace.
 const std::string clean_gzip =
@@ -94,7 +97,10 @@ TEST_CASE("trace: a file that cannot be read names the line and the cause", "[si
       {"a,1\nb,2\nTotal,3\n", "line 3: \"Total,3\" looks like a title or a sum"},
       {"a,1\n,2\n", "line 2: the key is empty"},
       {"0,a,30,get\n1,b,40,get\n", "line 1: \"a\" is not a valid size"},
-      {"time,key,weight\n0,a,30\n", "the column \"weight\" is unknown"},
+      {"time,size,weight\n0,a,30\n", "line 1: no column has the keys"},
+      {"key,op\na,get\nb,incr\n", "line 3: the op \"incr\" is not get, set or erase"},
+      {"t_ms,key\n0,a\n#DIV/0!,b\n", "line 3: \"#DIV/0!\" is not a valid duration"},
+      {"key,region,op\na,,get\n", "line 2: the region is empty"},
       {"a 30 60 1700000000\n", "Unix seconds"},
       {"{\"key\":\"a\"}\n", "JSON"},
       {"a\0 \0"s, "zero bytes"},
@@ -110,8 +116,66 @@ TEST_CASE("trace: a file that cannot be read names the line and the cause", "[si
 }
 
 TEST_CASE("trace: concatenated archives are read to the end", "[sim]") {
-  CHECK(decompress(clean_gzip + clean_gzip) == clean + clean);
-  CHECK(decompress(clean_zstd + clean_zstd) == clean + clean);
+  for (const std::string& archive : {clean_gzip, clean_zstd}) {
+    std::istringstream in{archive + archive};
+    std::string plain;
+    decompress(in, [&](std::string_view piece) { plain += piece; });
+    CHECK(plain == clean + clean);
+  }
+}
+
+TEST_CASE("trace: a file of many blocks loses no line, and an error names its line", "[sim]") {
+  const std::string end = GENERATE("\n", "\r\n", "\r");
+  const std::string key(1'000, 'k');
+  std::string content = "t_ms,key" + end;
+  for (int i = 0; i < 2'500; ++i) content += std::to_string(i) + ',' + key + end;
+  const Trace trace = read_content(content);
+  CHECK(trace.keys == Keys{key});
+  CHECK(trace.requests.size() == 2'500);
+  CHECK_THROWS_WITH(read_content(content + "soon,a"), ContainsSubstring("line 2502: "));
+}
+
+TEST_CASE("trace: a header may put the key anywhere, whatever the other columns hold", "[sim]") {
+  for (const std::string form :
+       {"t_ms,key\n0,a\n15,b\n20,a\n", "T_MS;Key\n0;a\n15;b\n20;a\n", "t_ms\tkey\n0\ta\n15\tb\n20\ta\n",
+        "Monday\n\"t_ms\",\"key\"\n0,a\n#none\n15,b\n20,a\n", "op|t_ms|key\nget|0|a\nget|15|b\nget|20|a\n"}) {
+    CAPTURE(form);
+    const Trace trace = Trace::parse(form);
+    CHECK(trace.keys == Keys{"a", "b"});
+    CHECK(trace.requests == std::vector<Request>{{.key = 0}, {.key = 1, .at = 15ms}, {.key = 0, .at = 20ms}});
+    CHECK(trace.warnings.empty());
+  }
+}
+
+TEST_CASE("trace: an unknown column is named, and keeps only the meaning that its place and cells give it",
+          "[sim]") {
+  const auto check = [](const std::string& content, const Request& first, const std::string& warning) {
+    CAPTURE(content);
+    const Trace trace = Trace::parse(content);
+    CHECK(trace.keys == Keys{"a"});
+    CHECK(trace.requests.front() == first);
+    REQUIRE(trace.warnings.size() == 1);
+    CHECK_THAT(trace.warnings.front(), ContainsSubstring(warning));
+  };
+  check("time,key,weight\n5,a,30\n", {.at = 5ms}, "\"weight\" is unknown, and is ignored");
+  check("user,key\nada,a\n", {}, "\"user\" is unknown, and is ignored");
+  check("key,size,user\na,30,ada\n", {.bytes = 30}, "\"user\" is unknown, and is ignored");
+  check("key,size,life\na,30,60\n", {.bytes = 30, .ttl = 60s}, "\"life\" is unknown, and is read as ttl");
+}
+
+TEST_CASE("trace: the columns region and op say where a request was made, and what it does", "[sim]") {
+  using enum Request::Op;
+  const Trace trace =
+      Trace::parse("key,region,op\n#a,São Paulo,GET\n#a,eu,set\n#a,eu,erase\n#a,eu,Delete\n#a,eu,del\n");
+  CHECK(trace.has_ops);
+  CHECK(trace.requests == std::vector<Request>{{.op = get},
+                                               {.region = 1, .op = set},
+                                               {.region = 1, .op = erase},
+                                               {.region = 1, .op = erase},
+                                               {.region = 1, .op = erase}});
+  REQUIRE(trace.regions.size() == 2);
+  CHECK(trace.regions[0].name == "São Paulo");
+  CHECK(trace.regions[1].first_line == 3);
 }
 
 TEST_CASE("trace: a single request is repeated at the rate of the load", "[sim]") {

@@ -1,12 +1,16 @@
 // demo/sim/users/decompress.hpp – unpacks the content of a file by its magic number. Thread-safe.
 #pragma once
 
-#include <string>
+#include <functional>
+#include <istream>
+#include <string_view>
 
 namespace geolru::sim {
 
-/// Unpacks zstd and gzip, and returns content that is not compressed as it is. Throws std::runtime_error if
-/// the data is damaged or is in another well-known format, such as xz.
-[[nodiscard]] std::string decompress(std::string content);
+using PieceSink = std::function<void(std::string_view)>;
+
+/// Passes the content of `in` to `take` piece by piece. Unpacks zstd and gzip, and passes on other content as it
+/// is. Throws std::runtime_error if the data is damaged or is in another well-known format, such as xz.
+void decompress(std::istream& in, const PieceSink& take);
 
 }  // namespace geolru::sim

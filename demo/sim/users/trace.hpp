@@ -2,10 +2,11 @@
 //
 // The size is in bytes, the TTL in seconds and the time in milliseconds since the first request, unless a
 // value names its unit. Spaces, tabs, commas, semicolons or bars separate the columns, and a field may be
-// quoted. A header row may name the columns in any order. Blank lines and comments that start with '#' are
-// skipped. The file may be compressed with zstd or gzip.
+// quoted. A header row may name the columns in any order, and add the columns `region` and `op`. Blank lines and
+// comments that start with '#' are skipped. The file may be compressed with zstd or gzip.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <string>
@@ -15,19 +16,32 @@
 
 namespace geolru::sim {
 
+/// A trace may have tens of millions of these, so the members are narrow.
 struct Request {
+  enum class Op : std::uint8_t { get, set, erase };
+  using Ttl = std::chrono::duration<std::uint32_t, std::milli>;
+
   std::uint32_t key = 0;  ///< Index into Trace::keys.
   std::uint32_t bytes = 0;
-  crdt::Ms ttl{0};  ///< 0: the source gave none.
-  crdt::Ms at{0};   ///< Since the first request.
+  Ttl ttl{0};                ///< 0: the source gave none. At most 49 days.
+  std::uint16_t region = 0;  ///< Index into Trace::regions, if there are any.
+  Op op = Op::get;
+  crdt::Ms at{0};  ///< Since the first request.
 
   friend bool operator==(const Request&, const Request&) = default;
 };
 
 struct Trace {
+  struct Region {
+    std::string name;
+    std::size_t first_line = 0;
+  };
+
   std::vector<std::string> keys;
   std::vector<Request> requests;  ///< Never empty after read() or parse().
-  bool timed = false;
+  std::vector<Region> regions;    ///< Empty without the column `region`.
+  bool timed = false, has_sizes = false, has_ops = false;
+  std::vector<std::string> warnings;  ///< What has become of the columns with unknown names.
 
   /// Both throw std::runtime_error, which names the file, the line and the cause.
   [[nodiscard]] static Trace read(const std::filesystem::path& file);

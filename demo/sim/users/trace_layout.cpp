@@ -1,0 +1,164 @@
+#include "demo/sim/users/trace_layout.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <stdexcept>
+
+#include "crdt/base/text.hpp"
+#include "crdt/base/units.hpp"
+
+namespace geolru::sim {
+
+namespace {
+
+constexpr std::size_t default_columns = time_column + 1;
+
+/// Returns true if a number follows the first field, as it does in every request with more than a key.
+bool has_numerals(const Fields& fields) {
+  return fields.size() > 1 && std::any_of(fields.begin() + 1, fields.end(), is_numeral);
+}
+
+struct ColumnName {
+  Column column;
+  std::string_view names;  ///< In lower case and without punctuation, each between spaces.
+  std::chrono::microseconds unit{0};
+};
+constexpr std::array<ColumnName, 8> column_names{{
+    {key_column, " key keys cachekey id object objectid objid url "},
+    {size_column, " size bytes sizebytes valuesize valuebytes objectsize objsize length len "},
+    {ttl_column, " ttl ttls ttlsec ttlseconds ", std::chrono::seconds{1}},
+    {ttl_column, " ttlms ", std::chrono::milliseconds{1}},
+    {time_column, " tms t time timems timestamp timestampms ts at atms ms ", std::chrono::milliseconds{1}},
+    {time_column, " times timesec timeseconds timestamps seconds ", std::chrono::seconds{1}},
+    {region_column, " region "},
+    {op_column, " op "},
+}};
+
+const ColumnName* find_column(std::string_view field) {
+  std::string name = text::lower(field);
+  std::erase_if(name, [](char c) { return std::string_view{" _-()[]"}.find(c) != std::string_view::npos; });
+  if (name.empty()) return nullptr;
+  const auto found = std::ranges::find_if(column_names, [&](const ColumnName& each) {
+    return each.names.find(' ' + name + ' ') != std::string_view::npos;
+  });
+  return found == column_names.end() ? nullptr : &*found;
+}
+
+/// Returns true if the cell can be read as a size or a time.
+bool is_quantity(std::string_view cell, Column column) try {
+  if (cell.empty()) return true;
+  column == size_column ? static_cast<void>(text::parse_size(cell))
+                        : static_cast<void>(text::parse_duration(cell, std::chrono::seconds{1}));
+  return true;
+} catch (const std::invalid_argument&) {
+  return false;
+}
+
+/// A header has no numbers, and either two known names or the name "key".
+bool is_header(const Fields& fields) {
+  const auto is_key = [](std::string_view field) { return text::lower(field) == "key"; };
+  return !has_numerals(fields) && (std::ranges::count_if(fields, find_column) >= 2 ||
+                                   (std::ranges::any_of(fields, is_key) && !is_numeral(fields[0])));
+}
+
+/// Returns the dialect of a header with several columns, which only a title of a few lines may precede. A row with a
+/// column "op" or with the key last has no number after its first field, so only its header reveals the dialect.
+std::optional<Dialect> dialect_of_header(std::span<const std::string_view> lines) {
+  constexpr std::size_t title_lines_max = 5;
+  for (std::size_t i = 0; i <= title_lines_max && i + 1 < lines.size(); ++i) {
+    for (const Dialect& dialect : dialects) {
+      const Fields fields = split_fields(lines[i], dialect);
+      if (fields.size() > 1 && is_header(fields) && split_fields(lines[i + 1], dialect).size() > 1)
+        return dialect;
+    }
+  }
+  return std::nullopt;
+}
+
+/// Picks the dialect that turns most of the lines into a key and numbers. Keys may themselves contain
+/// separators, so the presence of a character proves nothing. A file of keys alone is split at white space.
+Dialect detect_dialect(const std::vector<std::string_view>& lines) {
+  Dialect best = dialect_of_header(lines).value_or(Dialect{" \t", true});
+  std::size_t best_score = 0;
+  for (const Dialect& dialect : dialects) {
+    std::size_t fitting = 0, score = 0;
+    for (const std::string_view line : lines) {
+      const Fields fields = split_fields(line, dialect);
+      if (fields.size() == 1 || !(fields.empty() || has_numerals(fields) || is_header(fields))) continue;
+      ++fitting;
+      score += fields.empty() || fields[1].empty() || is_numeral(fields[1]) ? 2 : 1;
+    }
+    if (2 * fitting > lines.size() && score > best_score) {
+      best = dialect;
+      best_score = score;
+    }
+  }
+  // Repeated tabs align columns if every line has the same number of values. Otherwise they stand for empty
+  // cells.
+  if (best.separators == "\t") {
+    const auto values = [](std::string_view line) { return split_fields(line, {"\t", true}).size(); };
+    best.aligned =
+        std::ranges::all_of(lines, [&](auto line) { return values(line) == values(lines.back()); });
+  }
+  return best;
+}
+
+}  // namespace
+
+Layout Layout::of_header(const Fields& header, const std::vector<Fields>& rows) {
+  Layout layout;
+  layout.field.fill(absent);
+  bool is_in_order = std::ranges::count_if(header, find_column) >= 2;
+  for (std::size_t i = 0; i < header.size(); ++i) {
+    const ColumnName* name = find_column(header[i]);
+    if (name == nullptr) continue;
+    if (layout.field[name->column] != absent) {
+      throw std::invalid_argument("the columns " + text::quote(header[layout.field[name->column]]) + " and " +
+                                  text::quote(header[i]) + " mean the same; rename one");
+    }
+    layout.field[name->column] = i;
+    layout.unit[name->column] = name->unit;
+    is_in_order &= name->column < default_columns ? i == name->column : i >= default_columns;
+  }
+  for (std::size_t i = 0; i < std::max(header.size(), default_columns); ++i) {
+    const std::string_view name = i < header.size() ? header[i] : "";
+    if (find_column(name) != nullptr) continue;
+    const auto fits = [i](const Fields& row) {
+      return i == key_column || i >= row.size() || is_quantity(row[i], static_cast<Column>(i));
+    };
+    // A few bad cells are errors in a column, and do not change its meaning.
+    const bool keeps_meaning =
+        is_in_order && i < default_columns && 2 * std::ranges::count_if(rows, fits) >= std::ssize(rows);
+    if (keeps_meaning) layout.field[i] = i;
+    if (name.empty()) continue;
+    constexpr std::array default_names{"key", "size", "ttl", "t_ms"};
+    layout.warnings.push_back("the trace's column " + text::quote(name) + " is unknown, and " +
+                              (keeps_meaning
+                                   ? std::string{"is read as "} + default_names[i] + " because of its place"
+                                   : "is ignored") +
+                              "; the known ones are key, size, ttl, t_ms, region and op");
+  }
+  if (layout.field[key_column] == absent)
+    throw std::invalid_argument(
+        "no column has the keys; name the columns key, size, ttl, t_ms, region and op");
+  return layout;
+}
+
+TraceForm TraceForm::detect(const std::vector<std::string_view>& lines) {
+  TraceForm form{.dialect = detect_dialect(lines)};
+  for (const std::string_view line : lines) form.rows.push_back(split_fields(line, form.dialect));
+  form.has_columns = std::ranges::any_of(form.rows, has_numerals);
+  // Only a title can precede the header, and a title has no numbers in columns of their own.
+  for (auto row = form.rows.begin(); row != form.rows.end(); ++row) {
+    if (row->size() > 1 && is_numeral((*row)[1])) break;
+    if (!is_header(*row) || (row->size() == 1 && row != form.rows.begin())) continue;
+    form.header = *row;
+    form.has_columns |= row->size() > 1;
+    form.rows.erase(form.rows.begin(), row + 1);
+    break;
+  }
+  return form;
+}
+
+}  // namespace geolru::sim
