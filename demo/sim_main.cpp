@@ -15,11 +15,13 @@
 
 #include "crdt/base/text.hpp"
 #include "crdt/base/units.hpp"
+#include "demo/report/answer.hpp"
 #include "demo/report/print.hpp"
 #include "demo/report/run_page.hpp"
 #include "demo/sim/faults/faults.hpp"
 #include "demo/sim/scenarios/followers.hpp"
 #include "demo/sim/scenarios/plan.hpp"
+#include "demo/sim/scenarios/question.hpp"
 #include "demo/sim/scenarios/recorder.hpp"
 #include "demo/sim/scenarios/swarm.hpp"
 #include "demo/sim/world/regions.hpp"
@@ -30,9 +32,11 @@ using namespace geolru::sim;
 namespace fs = std::filesystem;
 namespace text = geolru::text;
 
-/// Where the traces that ship are: in the source tree, or beside the program.
+/// Finds a trace that ships: among the installed files, or in the source tree around this folder or the build.
 fs::path shipped(const std::string& file) {
-  for (const fs::path& folder : {fs::path{GEOLRU_DEMO_DATA}, fs::path{"demo/data"}}) {
+  std::error_code ignored;
+  const fs::path above_build = fs::read_symlink("/proc/self/exe", ignored).parent_path() / "../../demo/data";
+  for (const fs::path& folder : {fs::path{GEOLRU_DEMO_DATA}, fs::path{"demo/data"}, above_build}) {
     if (fs::exists(folder / file)) return folder / file;
   }
   throw std::runtime_error("cannot find " + file +
@@ -87,6 +91,8 @@ geolru::gossip::Reach reach_named(const std::string& name) {
 
 struct Arguments {
   Plan plan;
+  Given given;
+  std::vector<std::size_t> sweep;
   std::string trace_out, html, duration = "60s", warm_up = "0s", ttl = "10m", seeds = "0..99", changes;
   std::vector<std::string> cuts, crashes, restarts, pauses;
   std::int64_t load_ms = 0;
@@ -94,6 +100,7 @@ struct Arguments {
   bool prints_hashes = false;
   bool is_quick = false;
   bool json = false;
+  bool details = false;
   bool shrink = false;
 };
 
@@ -106,9 +113,9 @@ class Records {
   }
   [[nodiscard]] std::ostream* transcript() { return recorder_ ? &recorder_->transcript() : text_.get(); }
   [[nodiscard]] Recorder* recorder() { return recorder_.get(); }
-  void end(const Verdict& verdict) {
+  void end(const Verdict& verdict, std::span<const Report> reports = {}) {
     if (!recorder_) return;
-    write_page(*page_, recorder_->recording(), verdict);
+    write_page(*page_, recorder_->recording(), verdict, reports);
     if (!page_->flush()) throw std::runtime_error("the page could not be written");
   }
 
@@ -153,8 +160,8 @@ Verdict verdict_of(const Faults& faults, const Outcome& outcome) {
   return verdict;
 }
 
-int run_plan(Arguments& arguments) {
-  Plan& plan = arguments.plan;
+Question question_of(const Arguments& arguments) {
+  Plan plan = arguments.plan;
   plan.duration = parse_time(arguments.duration);
   plan.warm_up = parse_time(arguments.warm_up);
   plan.load.ttl = std::chrono::duration_cast<Ms>(parse_time(arguments.ttl));
@@ -163,21 +170,63 @@ int run_plan(Arguments& arguments) {
   for (const auto& each : arguments.crashes) plan.crashes.push_back(parse_stop(each));
   for (const auto& each : arguments.restarts) plan.restarts.push_back(parse_stop(each));
   for (const auto& each : arguments.pauses) plan.pauses.push_back(parse_pause(each));
-  Records records{arguments};
-  const Report report = carry_out(plan, records.transcript(), show_progress, records.recorder());
-  records.end(verdict_of(report));
-  if (arguments.json) {
-    std::cout << to_json(report).dump(2) << '\n';
-  } else {
-    print(std::cout, report);
+  if (!plan.trace.empty() && isatty(STDERR_FILENO) != 0) std::cerr << "Reading the trace\r" << std::flush;
+  return {std::move(plan), arguments.given};
+}
+
+/// Runs the plan once, or once for each capacity of the sweep. Only the last run is recorded.
+std::vector<Report> carry_out_all(const Question& question, std::vector<std::size_t> sweep,
+                                  Records& records) {
+  std::ranges::sort(sweep);
+  const std::size_t runs = std::max<std::size_t>(sweep.size(), 1);
+  std::vector<Report> reports;
+  for (std::size_t i = 0; i < runs; ++i) {
+    Plan plan = question.plan;
+    if (!sweep.empty()) plan.capacity_bytes = {sweep[i]};
+    const auto progress = [&](double done) {
+      show_progress((static_cast<double>(i) + done) / static_cast<double>(runs));
+    };
+    const bool is_last = i + 1 == runs;
+    reports.push_back(carry_out(plan, is_last ? records.transcript() : nullptr, progress,
+                                is_last ? records.recorder() : nullptr));
+    reports.back().notes = question.notes;
   }
-  return report.good() ? 0 : 1;
+  return reports;
+}
+
+int answer(Question& question, const Arguments& arguments) {
+  question.fit_duration();
+  for (const std::string& warning : question.warnings)
+    std::cerr << "geolru-sim: warning: " << warning << '\n';
+  Records records{arguments};
+  const std::vector<Report> reports = carry_out_all(question, arguments.sweep, records);
+  records.end(verdict_of(reports.back()), reports);
+  if (arguments.json) {
+    nlohmann::json json;
+    for (const Report& report : reports) json["sweep"].push_back(to_json(report));
+    // A name in a file need not be UTF-8.
+    std::cout << (arguments.sweep.empty() ? json["sweep"][0] : json)
+                     .dump(2, ' ', false, nlohmann::json::error_handler_t::replace)
+              << '\n';
+  } else if (arguments.sweep.empty()) {
+    print(std::cout, reports.front(), arguments.details);
+  } else {
+    print_sweep(std::cout, reports);
+  }
+  return std::ranges::all_of(reports, &Report::good) ? 0 : 1;
+}
+
+int run_plan(const Arguments& arguments) {
+  Question question = question_of(arguments);
+  return answer(question, arguments);
 }
 
 int run_story(Arguments& arguments) {
-  Plan& plan = arguments.plan;
-  if (plan.trace.empty()) plan.trace = shipped("dns-wrccdc.txt.zst");
-  const Trace trace = Trace::read(plan.trace);
+  if (arguments.plan.trace.empty()) arguments.plan.trace = shipped("dns-wrccdc.txt.zst");
+  arguments.given.duration = false;
+  Question question = question_of(arguments);
+  Plan& plan = question.plan;
+  const Trace& trace = *plan.load.trace;
   const auto length =
       std::chrono::duration_cast<std::chrono::seconds>(trace.requests.back().at / plan.load.trace_speed);
   const auto from = length / 2;
@@ -185,16 +234,14 @@ int run_story(Arguments& arguments) {
   if (to <= from)
     throw std::invalid_argument(
         "the story needs a trace whose times (t_ms) span at least 3 s at this --speed");
-  arguments.duration = std::to_string(length.count() + 1) + "s";
-  arguments.cuts = {plan.regions.front() + ':' + std::to_string(from.count()) + "s.." +
-                    std::to_string(to.count()) + 's'};
+  plan.cuts = {{plan.regions.front(), from, to}};
   if (!arguments.json) {
     std::cout << plan.regions.size() << " regions with " << plan.nodes_per_region << " nodes each play "
               << trace.requests.size() << " requests for " << trace.keys.size() << " keys; "
               << plan.regions.front() << " is cut off from " << from.count() << " s to " << to.count()
               << " s.\n\n";
   }
-  return run_plan(arguments);
+  return answer(question, arguments);
 }
 
 /// Prints a failure. Its text ends with the command that replays the seed, to which this adds the mode.
@@ -306,9 +353,16 @@ void add_plan_options(CLI::App& app, Arguments& arguments) {
   add_with_default("--regions", plan.regions, "Regions, separated by commas; see --list-regions")
       ->transform([](const std::string& name) { return text::lower(text::trim(name)); })
       ->delimiter(',');
-  add_with_default("--nodes-per-region", plan.nodes_per_region, "Nodes in each region")
+  app.add_option("--round-trips", arguments.given.round_trips,
+                 "Your own regions, from lines of region,region,milliseconds")
+      ->check(CLI::ExistingFile);
+  add_with_default("--nodes-per-region", plan.nodes_per_region, "Members in each region")
       ->transform(a_count())
       ->check(CLI::Range(1, 100));
+  add_with_default("--followers-per-region", plan.followers_per_region,
+                   "Workers in each region, which then get the requests instead of the members")
+      ->transform(a_count())
+      ->check(CLI::Range(0, 1'000));
   add_with_default("--capacity-bytes", plan.capacity_bytes,
                    "Of each node, everything included. Of several, separated by commas, the nodes of a "
                    "region take one "
@@ -317,6 +371,13 @@ void add_plan_options(CLI::App& app, Arguments& arguments) {
       ->type_name("SIZE")
       ->delimiter(',')
       ->check(CLI::PositiveNumber);
+  app.add_option("--sweep-capacity", arguments.sweep,
+                 "Sizes, separated by commas: one run with each as --capacity-bytes, and one table")
+      ->transform(a_size())
+      ->type_name("SIZE")
+      ->delimiter(',')
+      ->check(CLI::PositiveNumber)
+      ->excludes("--capacity-bytes");
   add_with_default("--capacity-entries", plan.capacity_entries,
                    "Of each node, or several as above; 0: bounded by bytes alone")
       ->transform(a_count())
@@ -335,7 +396,8 @@ void add_plan_options(CLI::App& app, Arguments& arguments) {
 
   app.option_defaults()->group("Load");
   app.add_option("--trace", plan.trace,
-                 "Requests from a file (key size ttl t_ms), plain, gzip or zstd, instead of Zipf")
+                 "Requests from a file (key size ttl t_ms; a header may add region and op), plain, gzip or "
+                 "zstd, instead of Zipf")
       ->check(CLI::ExistingFile);
   add_with_default("--speed", plan.load.trace_speed,
                    "How much faster than recorded a trace with times is played")
@@ -347,13 +409,13 @@ void add_plan_options(CLI::App& app, Arguments& arguments) {
   add_with_default("--zipf", plan.load.zipf, "Its exponent")
       ->transform(a_number())
       ->check(CLI::Range(0.0, 5.0));
-  add_with_default("--rate", plan.load.operations_per_s, "Operations per second of each node")
+  add_with_default("--rate", plan.load.operations_per_s, "Operations per second for each member")
       ->transform(a_number())
       ->check(CLI::Range(1e-6, 1e6));
   add_with_default("--writes", plan.load.writes_per_mille, "Per mille of operations that overwrite")
       ->transform(a_count())
       ->check(CLI::Range(0, 1000));
-  add_with_default("--value-bytes", plan.load.value_bytes, "Size of the Zipf load's values")
+  add_with_default("--value-bytes", plan.load.value_bytes, "Size of the values, unless a trace has sizes")
       ->transform(a_size())
       ->type_name("SIZE")
       ->check(CLI::Range(0, 8 * 1024 * 1024));
@@ -366,7 +428,10 @@ void add_plan_options(CLI::App& app, Arguments& arguments) {
       "--warm-up", arguments.warm_up,
       "Virtual time under load before anything is counted; times of faults are since its beginning")
       ->type_name("DURATION");
-  add_with_default("--duration", arguments.duration, "Virtual time after that")->type_name("DURATION");
+  app.add_option(
+         "--duration", arguments.duration,
+         "Virtual time after that; by default the whole trace, or else 60s, and all faults with 30s to heal")
+      ->type_name("DURATION");
 
   app.option_defaults()->group("Faults");
   app.add_option("--cut", arguments.cuts, "REGION:FROM..TO: cut off from all others; may be repeated");
@@ -388,10 +453,12 @@ int run(int argc, char** argv) {
                    ->transform(a_count())
                    ->capture_default_str();
   app.add_flag("--json", arguments.json, "Print the report as JSON");
+  app.add_flag("--details", arguments.details, "Also print the tables of links and nodes");
   auto* trace_out =
       app.add_option("--trace-out", arguments.trace_out, "Write a readable transcript to this file");
-  auto* html = app.add_option("--html", arguments.html,
-                              "Write a page of the run to this file: a map, faults, and the transcript");
+  auto* html =
+      app.add_option("--html", arguments.html,
+                     "Write a page of the run to this file: charts, a map, faults, and the transcript");
   auto* changes = app.add_option("--with", arguments.changes,
                                  "NAME=NUMBER[,…]: replays a seed of the swarm with these changed");
   auto* shrinks = app.add_flag("--shrink", arguments.shrink,
@@ -433,6 +500,11 @@ int run(int argc, char** argv) {
   if (*swarm && !arguments.html.empty())
     throw std::invalid_argument("--html is of one run: geolru-sim --seed N --html FILE");
   if (*swarm) return run_seeds(arguments);
+  arguments.given.regions = app.count("--regions") > 0;
+  arguments.given.duration = app.count("--duration") > 0;
+  arguments.given.writes = app.count("--writes") > 0;
+  arguments.given.value_bytes = app.count("--value-bytes") > 0;
+  arguments.given.rate = app.count("--rate") > 0;
   if (*story) return run_story(arguments);
   const auto options = app.get_options();
   const bool planned = std::any_of(options.begin(), options.end(), [&](const CLI::Option* option) {

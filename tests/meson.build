@@ -307,7 +307,7 @@ suites = [
 
 sim_test_deps = [sim_dep]
 if with_demo.allowed() and have_demo
-  sim_tests += files('demo/report_test.cpp')
+  sim_tests += files('demo/answer_test.cpp', 'demo/report_test.cpp')
   sim_test_deps += report_dep
 endif
 suites += [['sim', sim_tests, sim_test_deps, true, false]]

@@ -6,18 +6,17 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "demo/report/answer.hpp"
+#include "demo/report/figures.hpp"
+
 namespace geolru::sim {
 
 namespace {
 
-double ms(Us us) { return static_cast<double>(us.count()) / 1000; }
-double ratio(std::uint64_t part, std::uint64_t whole) {
-  return whole == 0 ? 0 : static_cast<double>(part) / static_cast<double>(whole);
-}
 double percent(std::uint64_t part, std::uint64_t whole) { return 100 * ratio(part, whole); }
 
 std::string formatted(const char* format, va_list values) {
-  char text[256];
+  char text[1024];
   std::vsnprintf(text, sizeof text, format, values);
   return text;
 }
@@ -105,6 +104,15 @@ void print_links(std::ostream& out, const Report& r) {
   }
 }
 
+void print_nodes(std::ostream& out, const Report& r) {
+  row(out, "\n%-18s %12s %12s %12s", "node at the end", "entries", "bytes", "evictions");
+  for (const NodeReport& n : r.stores) {
+    row(out, "%-18s %12llu %12llu %12llu%s", n.name.c_str(), static_cast<unsigned long long>(n.entries),
+        static_cast<unsigned long long>(n.bytes), static_cast<unsigned long long>(n.evictions),
+        n.is_up ? "" : " down");
+  }
+}
+
 nlohmann::json to_json(const Delays& d) {
   return {{"count", d.count},
           {"mean_ms", ms(d.mean)},
@@ -121,6 +129,24 @@ nlohmann::json to_json_pooled(const RegionReport& g) {
           {"own_region_share", share_of_pooled(g)}};
 }
 
+/// Returns the figures that a region and each kind of cache have in common.
+nlohmann::json to_json(const Delays& read_time, const StaleReads& stale, std::uint64_t loads,
+                       const Report& r) {
+  return {{"read_ms_mean", ms(read_time.mean)},
+          {"read_ms_p99", ms(read_time.p99)},
+          {"stale_read_share", ratio(stale.count, read_time.count)},
+          {"stale_age_ms_mean", ms(mean_age(stale))},
+          {"stale_age_ms_max", ms(stale.age_max)},
+          {"loads_per_second", per_second(loads, r)}};
+}
+
+nlohmann::json to_json(const Outcomes& o, const Report& r) {
+  nlohmann::json json = to_json(o.read_time, o.stale, o.queries, r);
+  json["share_without_load"] = hit_ratio(o);
+  json["bytes_between_regions"] = o.bytes_between_regions;
+  return json;
+}
+
 nlohmann::json to_json(const RegionReport& g) {
   nlohmann::json by_second = nlohmann::json::array();
   for (const Us staleness : g.staleness_by_second) by_second.push_back(ms(staleness));
@@ -128,6 +154,7 @@ nlohmann::json to_json(const RegionReport& g) {
   return {{"name", g.name},
           {"gets", g.gets},
           {"sets", g.sets},
+          {"erases", g.erases},
           {"hits", g.by_this_node},
           {"hit_ratio", ratio(g.by_this_node, g.gets)},
           {"fetched_from_own_region", g.fetched_near.count},
@@ -145,6 +172,7 @@ nlohmann::json to_json(const RegionReport& g) {
           {"loads", {{"run", g.loads}, {"duplicate", g.duplicate_loads}, {"per_key", loads_per_key(g)}}},
           {"pooled_lru", to_json_pooled(g)},
           {"bytes_inside", g.bytes_inside},
+          {"bytes_to_other_regions", g.bytes_out},
           {"nodes", g.nodes},
           {"staleness_ms_by_second", by_second},
           {"staleness_max_ms", ms(g.staleness_healthy)},
@@ -153,7 +181,7 @@ nlohmann::json to_json(const RegionReport& g) {
 
 }  // namespace
 
-void print(std::ostream& out, const Report& r) {
+void print(std::ostream& out, const Report& r, bool with_details) {
   row(out,
       "seed %llu: %u nodes in %zu regions, %.1f s of virtual time after %.1f s to warm up, %llu messages, "
       "%llu steps checked",
@@ -164,12 +192,16 @@ void print(std::ostream& out, const Report& r) {
       "evicted %llu, expired %llu; values sent by anti-entropy: %llu; no store took up more than %zu bytes",
       static_cast<unsigned long long>(r.evictions), static_cast<unsigned long long>(r.expirations),
       static_cast<unsigned long long>(r.values_by_anti_entropy), r.store_bytes_max);
+  print_answer(out, r);
   print_reads(out, r);
   print_read_times(out, r);
   print_misses(out, r);
   print_regions(out, r);
   print_pairs(out, r);
-  print_links(out, r);
+  if (with_details) {
+    print_links(out, r);
+    print_nodes(out, r);
+  }
   out << '\n';
   if (const CrossingReport& c = r.crossings; c.writes != 0) {
     row(out, "a write crossed into another region %.3f times on average, at %.0f bytes (%llu crossings)",
@@ -202,6 +234,10 @@ nlohmann::json to_json(const Report& r) {
                       {"writes", r.writes},
                       {"read_time", to_json(r.read_time)},
                       {"nodes", r.nodes},
+                      {"followers", r.followers},
+                      {"capacity_bytes", r.capacity_bytes},
+                      {"notes", r.notes},
+                      {"checks_one_key_of", r.checks_one_key_of},
                       {"messages", r.messages},
                       {"steps_checked", r.steps_checked},
                       {"evictions", r.evictions},
@@ -214,7 +250,14 @@ nlohmann::json to_json(const Report& r) {
                       {"disagreements", r.disagreements},
                       {"violation", r.violation},
                       {"transcript_hash", r.transcript}};
-  for (const RegionReport& g : r.regions) json["regions"].push_back(to_json(g));
+  for (const RegionReport& g : r.regions) {
+    json["regions"].push_back(to_json(g));
+    json["regions"].back().update(to_json(g.read_time, g.stale, g.loads, r));
+  }
+  json["comparison"] = {{"geolru", to_json(r.of_geolru, r)},
+                        {"separate", to_json(r.of_separate, r)},
+                        {"central", to_json(r.of_central, r)}};
+  json["comparison"]["central"]["region"] = r.central_region;
   for (const PairReport& p : r.pairs) {
     json["replication"].push_back({{"from", p.from},
                                    {"to", p.to},

@@ -9,7 +9,8 @@
 
 namespace geolru::sim {
 
-void print(std::ostream& out, const Report& report);
+/// The details are the tables of links and nodes.
+void print(std::ostream& out, const Report& report, bool with_details = false);
 [[nodiscard]] nlohmann::json to_json(const Report& report);
 
 }  // namespace geolru::sim

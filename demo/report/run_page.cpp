@@ -8,6 +8,8 @@
 #include <string_view>
 
 #include "demo/page/pages.hpp"
+#include "demo/report/figures.hpp"
+#include "demo/sim/scenarios/plan.hpp"
 
 namespace geolru::sim {
 
@@ -18,9 +20,38 @@ using Json = nlohmann::json;
 /// To the millisecond, which is short in JSON.
 double seconds(Us time) { return static_cast<double>(std::chrono::floor<Ms>(time).count()) / 1'000; }
 
+/// Returns for each region its name and its points of [time, hit ratio, mean read time in ms, share of stale reads].
+/// A stretch without reads has no figures.
+Json reads_over_time(const Report& report) {
+  Json regions = Json::array();
+  for (const RegionReport& region : report.regions) {
+    Json points = Json::array();
+    Us at = start_up_time + report.sample_time / 2;
+    for (const ReadSample& sample : region.reads_over_time) {
+      points.push_back(sample.reads == 0 ? Json{seconds(at), nullptr, nullptr, nullptr}
+                                         : Json{seconds(at), ratio(sample.hits, sample.reads),
+                                                ms(sample.time_sum) / static_cast<double>(sample.reads),
+                                                ratio(sample.stale, sample.reads)});
+      at += report.sample_time;
+    }
+    regions.push_back({{"name", region.name}, {"points", std::move(points)}});
+  }
+  return regions;
+}
+
+/// Returns the same figures for a whole run of a sweep, for each kind of cache.
+Json sweep_point(const Report& report) {
+  Json point{{"capacity", report.capacity_bytes}};
+  for (const Outcomes* of : {&report.of_geolru, &report.of_separate, &report.of_central})
+    point["caches"].push_back(
+        {hit_ratio(*of), ms(of->read_time.mean), ratio(of->stale.count, of->read_time.count)});
+  return point;
+}
+
 }  // namespace
 
-void write_page(std::ostream& out, const Recording& run, const Verdict& verdict) {
+void write_page(std::ostream& out, const Recording& run, const Verdict& verdict,
+                std::span<const Report> reports) {
   Json json{
       {"run", verdict.run},
       {"good", verdict.good},
@@ -34,6 +65,9 @@ void write_page(std::ostream& out, const Recording& run, const Verdict& verdict)
       {"lines", Json::array()},
       {"packets", Json::array()},
       {"faults", Json::array()}};
+  json["reads"] = reports.empty() ? Json::array() : reads_over_time(reports.back());
+  json["sweep"] = Json::array();
+  for (const Report& report : reports) json["sweep"].push_back(sweep_point(report));
   for (const auto& [name, region] : run.nodes) json["nodes"].push_back({name, region});
   for (const Recording::Sample& sample : run.samples) {
     Json row{seconds(sample.at)};

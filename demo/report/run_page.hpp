@@ -2,9 +2,11 @@
 #pragma once
 
 #include <ostream>
+#include <span>
 #include <string>
 
 #include "demo/sim/scenarios/recorder.hpp"
+#include "demo/sim/scenarios/report.hpp"
 
 namespace geolru::sim {
 
@@ -15,6 +17,8 @@ struct Verdict {
   std::string text;
 };
 
-void write_page(std::ostream& out, const Recording& run, const Verdict& verdict);
+/// `reports` is empty for a seed of the swarm. Otherwise its last one is that of `run`, and several make a sweep.
+void write_page(std::ostream& out, const Recording& run, const Verdict& verdict,
+                std::span<const Report> reports);
 
 }  // namespace geolru::sim

@@ -5,29 +5,42 @@
 
 namespace geolru::sim {
 
-Meter::Meter(World& world, const Checker& checker)
+Meter::Meter(World& world)
     : world_{world},
-      checker_{checker},
       pairs_(world.regions().size() * world.regions().size()),
       by_region_(world.regions().size()) {
   world_.watch(*this);
 }
 
+void Meter::wrote(NodeId node, const Write& write) {
+  ++writes_;
+  std::deque<Made>& log = made_[write.stamp.origin];
+  log.insert(std::ranges::upper_bound(log, write.stamp.hlc, {}, &Made::stamp),
+             {.stamp = write.stamp.hlc, .at = write.made_at, .by = static_cast<std::uint32_t>(node)});
+}
+
+Meter::Made* Meter::find(const Stamp& stamp) {
+  std::deque<Made>& log = made_[stamp.origin];
+  const auto found = std::ranges::lower_bound(log, stamp.hlc, {}, &Made::stamp);
+  return found != log.end() && found->stamp == stamp.hlc ? &*found : nullptr;
+}
+
 void Meter::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) {
   const bool is_inside = world_.region(to) == world_.region(from);
   if (is_inside && to != from) by_region_[world_.region(to)].bytes_inside += frame->size();
+  if (!is_inside) by_region_[world_.region(from)].bytes_out += frame->size();
   if (!is_inside && !bad_) crossings_.bytes += frame->size();
   const auto* records = std::get_if<gossip::ReceivedRecords>(received);
   if (!records) return;
   for (const auto& record : records->records) {
-    const Write* write = checker_.history().find(record.meta.hash, record.meta.version());
-    if (!write || write->made_by == to || write->made_at < counted_since_) continue;
+    Made* const write = find(record.meta.stamp);
+    if (!write || write->by == to || write->at < counted_since_) continue;
     count_crossing(to, from, *write);
     if (world_.version_at(to, record.meta.hash) >= record.meta.version()) continue;
-    Pair& pair = pairs_[world_.region(write->made_by) * by_region_.size() + world_.region(to)];
-    const Us took = world_.now() - write->made_at;
-    if (!bad_ && write->made_at >= good_since_) {
-      pair.delays.push_back(took);
+    Pair& pair = pairs_[world_.region(write->by) * by_region_.size() + world_.region(to)];
+    const Us took = world_.now() - write->at;
+    if (!bad_ && write->at >= good_since_) {
+      pair.delays.add(took);
     } else {
       ++pair.late;
       pair.late_max = std::max(pair.late_max, took);
@@ -35,11 +48,12 @@ void Meter::delivering(NodeId to, NodeId from, const gossip::Received* received,
   }
 }
 
-void Meter::count_crossing(NodeId to, NodeId from, const Write& write) {
+void Meter::count_crossing(NodeId to, NodeId from, Made& write) {
   const std::size_t region = world_.region(to);
-  if (bad_ || write.made_at < good_since_ || region == world_.region(from)) return;
+  if (bad_ || write.at < good_since_ || region == world_.region(from)) return;
   ++crossings_.records;
-  if (crossed_.insert({write.id, region}).second) ++crossings_.writes;
+  if ((write.has_entered & (1U << region)) == 0) ++crossings_.writes;
+  write.has_entered |= 1U << region;
 }
 
 void Meter::begin_counting() {
@@ -75,8 +89,7 @@ void Meter::healed() {
   crdt::Stamps written;
   for (const NodeId node : world_.members_up()) {
     const Origin self = world_.store(node).self();
-    const Hlc last = checker_.history().last_of(self);
-    if (!last.is_zero()) crdt::raise_stamp(written, self, last);
+    if (!made_[self].empty()) crdt::raise_stamp(written, self, made_[self].back().stamp);
   }
   heals_.push_back({.at = world_.now()});
   known_at_heal_.push_back(std::move(written));
@@ -108,12 +121,13 @@ void Meter::fill(Report& report) const {
       if (pair.delays.empty() && pair.late == 0) continue;
       PairReport out{.from = names[from], .to = names[to]};
       out.one_way = world_.one_way(from, to);
-      out.arrived = summarise(pair.delays);
+      out.arrived = pair.delays.summarise();
       out.late = pair.late;
       out.late_max = pair.late_max;
       report.pairs.push_back(std::move(out));
     }
   }
+  for (const RegionReport& region : by_region_) report.of_geolru.bytes_between_regions += region.bytes_out;
   report.store_bytes_max = store_bytes_max_;
   report.heals = heals_;
   report.crossings = crossings_;

@@ -1,11 +1,10 @@
 // demo/sim/scenarios/meter.hpp – measures a planned run: how long writes travel, and how stale regions are. Serialised.
 #pragma once
 
-#include <set>
-#include <utility>
+#include <deque>
+#include <map>
 #include <vector>
 
-#include "demo/sim/checkers/checker.hpp"
 #include "demo/sim/scenarios/report.hpp"
 #include "demo/sim/world/world.hpp"
 
@@ -13,9 +12,11 @@ namespace geolru::sim {
 
 class Meter final : public Watcher {
  public:
-  Meter(World& world, const Checker& checker);
+  static constexpr std::size_t regions_max = 32;
 
-  void wrote(NodeId, const Write&) override { ++writes_; }
+  explicit Meter(World& world);
+
+  void wrote(NodeId node, const Write& write) override;
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
 
   /// Forgets what was measured so far, but for heals and the largest store: from now on counts.
@@ -32,23 +33,30 @@ class Meter final : public Watcher {
 
  private:
   struct Pair {
-    std::vector<Us> delays;
+    DelayCounts delays;
     std::uint64_t late = 0;
     Us late_max{0};
   };
+  /// The little that is kept of every write.
+  struct Made {
+    Hlc stamp;
+    Us at{0};
+    std::uint32_t by = 0;
+    std::uint32_t has_entered = 0;  // One bit for each region.
+  };
 
   void poll_heal(std::size_t index);
-  void count_crossing(NodeId to, NodeId from, const Write& write);
+  [[nodiscard]] Made* find(const Stamp& stamp);
+  void count_crossing(NodeId to, NodeId from, Made& write);
 
   World& world_;
-  const Checker& checker_;
-  std::vector<Pair> pairs_;  // by region and region
+  std::map<Origin, std::deque<Made>> made_;  // Each is in the order of its stamps.
+  std::vector<Pair> pairs_;                  // by region and region
   std::vector<RegionReport> by_region_;
   std::size_t store_bytes_max_ = 0;
   std::vector<HealReport> heals_;
   CrossingReport crossings_;
-  std::set<std::pair<std::uint64_t, std::size_t>> crossed_;  // which write into which region
-  std::vector<crdt::Stamps> known_at_heal_;                  // per heal: what each origin had written
+  std::vector<crdt::Stamps> known_at_heal_;  // per heal: what each origin had written
   static constexpr std::size_t samples_at_once = 50;
   NodeId next_sample_ = 0;
   std::uint64_t writes_ = 0;

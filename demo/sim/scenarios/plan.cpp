@@ -2,6 +2,8 @@
 #include "demo/sim/scenarios/plan.hpp"
 
 #include <algorithm>
+#include <bit>
+#include <cmath>
 #include <map>
 #include <stdexcept>
 #include <utility>
@@ -11,7 +13,9 @@
 #include "crdt/base/units.hpp"
 #include "demo/sim/checkers/checker.hpp"
 #include "demo/sim/scenarios/meter.hpp"
+#include "demo/sim/users/served_writes.hpp"
 #include "demo/sim/world/regions.hpp"
+#include "demo/sim/world/round_trips.hpp"
 #include "demo/sim/world/transcript.hpp"
 
 namespace geolru::sim {
@@ -19,7 +23,7 @@ namespace geolru::sim {
 namespace {
 
 std::pair<std::string, std::string> split(const std::string& text, const char* at, const char* shape) {
-  const auto place = text.find(at);
+  const auto place = text.rfind(at);
   if (place == std::string::npos || place == 0) {
     throw std::invalid_argument("'" + text + "' is not of the form " + shape);
   }
@@ -39,6 +43,18 @@ PlannedSpan parse_span(const std::string& text, const char* shape, const char* f
 }  // namespace
 
 Us parse_time(const std::string& text) { return text::parse_duration(text, std::chrono::seconds{1}); }
+
+Us trace_time(const Plan& plan) {
+  const Trace& trace = *plan.load.trace;
+  const auto requests = static_cast<double>(trace.requests.size());
+  double gap = plan.load.spacing(plan.regions.size() * plan.nodes_per_region), last = gap * (requests - 1);
+  if (trace.timed) {
+    const Us recorded = std::ranges::max(trace.requests, {}, &Request::at).at;
+    last = static_cast<double>(recorded.count()) / plan.load.trace_speed;
+    gap = last / std::max(requests - 1, 1.0);
+  }
+  return Us{std::max<std::int64_t>(1, std::llround(last + gap))};
+}
 
 PlannedSpan parse_cut(const std::string& text) {
   return parse_span(text, "REGION:FROM..TO, as in eu-west:30s..60s", "cut");
@@ -60,12 +76,27 @@ WorldOptions world_options(const Plan& plan) {
   options.seed = plan.seed;
   options.regions = plan.regions;
   options.copies = plan.fetches ? plan.copies : 0;
-  options.network.one_way = one_way_delays(plan.regions);
+  options.network.one_way = plan.one_way.empty() ? one_way_delays(plan.regions) : plan.one_way;
   options.network.jitter_per_mille = plan.jitter_per_mille;
   options.network.bytes_per_s = plan.bytes_per_s;
   options.fetches = plan.fetches;
   options.reach = plan.reach;
   return options;
+}
+
+/// Returns how many keys there are for each one that is checked. The checker's history takes about half a kilobyte
+/// for a write, so a run of more than a million requests gets a sample.
+std::uint64_t sampling_of(const Plan& plan) {
+  constexpr double checked_whole_max = 1e6, sampled_max = 2e5;
+  const double time = static_cast<double>((plan.warm_up + plan.duration).count());
+  double requests = time / plan.load.spacing(plan.regions.size() * plan.nodes_per_region);
+  if (plan.load.trace) {
+    const double rounds = time / static_cast<double>(trace_time(plan).count());
+    requests = static_cast<double>(plan.load.trace->requests.size()) *
+               (plan.load.repeats_trace ? rounds : std::min(rounds, 1.0));
+  }
+  return requests <= checked_whole_max ? 1
+                                       : std::bit_ceil(static_cast<std::uint64_t>(requests / sampled_max));
 }
 
 /// A planned run while it runs.
@@ -74,27 +105,38 @@ class Run {
   Run(const Plan& plan, std::ostream* transcript, Recorder* recorder)
       : plan_{plan},
         world_{world_options(plan)},
-        checker_{world_, {.seed = plan.seed, .replay = "the same command", .everything_every = 5s}},
+        served_writes_{world_},
+        checker_{world_,
+                 {.seed = plan.seed,
+                  .replay = "the same command",
+                  .everything_every = 5s,
+                  .invariants_every = 5s * sampling_of(plan),
+                  .one_key_of = sampling_of(plan)}},
         transcript_{world_, transcript},
-        meter_{world_, checker_} {
+        meter_{world_} {
     for (unsigned i = 0; i < plan.nodes_per_region; ++i) {
       for (std::size_t r = 0; r < plan.regions.size(); ++r) add_node(r, i);
     }
+    for (unsigned i = 0; i < plan.followers_per_region; ++i) {
+      for (std::size_t r = 0; r < plan.regions.size(); ++r) add_follower(r, i);
+    }
     if (recorder) recorder->watch(world_);
-    for (NodeId node = 0; node < world_.size(); ++node) world_.start(node);
+    for (NodeId node = 0; node < world_.size_with_followers(); ++node) world_.start(node);
     for (const PlannedSpan& cut : plan.cuts) schedule_cut(cut);
     for (const PlannedStop& stop : plan.crashes) schedule_crash(stop);
     for (const PlannedStop& stop : plan.restarts) schedule_restart(stop);
     for (const PlannedSpan& pause : plan.pauses) schedule_pause(pause);
   }
 
-  Report operator()(CacheLoadOptions load_options, const std::function<void(double)>& progress) {
-    CacheLoad load{world_, load_options, plan_.seed};
+  Report operator()(const std::function<void(double)>& progress) {
+    constexpr int samples = 100;
+    CacheLoad load{world_, plan_.load, plan_.seed,
+                   std::max<Us>((plan_.warm_up + plan_.duration) / samples, 1ms)};
     Report report;
     try {
       // Membership first: what is written into an empty world would be measured as a catch-up.
       meter_.bad_times(true);
-      world_.events().run_until(5s);
+      world_.events().run_until(start_up_time);
       meter_.bad_times(false);
       began_ = world_.now();
       world_.events().after(plan_.warm_up, [this, &load] { begin_counting(load); });
@@ -124,13 +166,35 @@ class Run {
     spec.store.capacity_entries = plan_.capacity_entries[i % plan_.capacity_entries.size()];
     spec.store.reserve_bytes = Options{}.reserve_bytes;
     spec.store.max_ttl = plan_.max_ttl;
+    spec.serves_followers = plan_.followers_per_region != 0;
+    world_.add(std::move(spec));
+  }
+
+  /// The followers are spread evenly over their region's members. Each has the library's default of an eighth of
+  /// its member's capacity.
+  void add_follower(std::size_t region, unsigned i) {
+    const auto member = [&](unsigned number) -> const NodeSpec& {
+      return world_.spec(number % plan_.nodes_per_region * plan_.regions.size() + region);
+    };
+    NodeSpec spec{.name = plan_.regions[region] + "-f" + std::to_string(i + 1),
+                  .region = plan_.regions[region],
+                  .address = "10." + std::to_string(1 + i / 250) + '.' + std::to_string(region) + '.' +
+                             std::to_string(i % 250 + 1) + ":1",
+                  .dialable = false,
+                  .store = member(i).store,
+                  .follows = true,
+                  .preferred_member = member(i).address};
+    for (unsigned number = 0; number < plan_.nodes_per_region; ++number)
+      spec.seeds.push_back(member(number).address);
+    spec.store.capacity_bytes =
+        std::max(spec.store.capacity_bytes / 8, crdt::Store::capacity_min(spec.store));
     world_.add(std::move(spec));
   }
 
   [[nodiscard]] NodeId node(const std::string& name) const {
     std::string all;
     for (NodeId id = 0; id < world_.size(); ++id) {
-      if (world_.name(id) == name) return id;
+      if (is_same_name(world_.name(id), name)) return id;
       all += ' ' + world_.name(id);
     }
     throw std::invalid_argument("no node '" + name + "'; there are" + all);
@@ -138,14 +202,15 @@ class Run {
 
   void schedule_cut(const PlannedSpan& cut) {
     const auto& names = plan_.regions;
-    const auto it = std::find(names.begin(), names.end(), cut.name);
+    const auto it =
+        std::ranges::find_if(names, [&](const auto& name) { return is_same_name(name, cut.name); });
     if (it == names.end()) throw std::invalid_argument("no region '" + cut.name + "' in this run");
     const auto region = static_cast<std::size_t>(it - names.begin());
-    world_.events().at(5s + cut.from, [this, region] {
+    world_.events().at(start_up_time + cut.from, [this, region] {
       begin_fault("cut off " + plan_.regions[region]);
       world_.cut_off(region);
     });
-    world_.events().at(5s + cut.to, [this, region] {
+    world_.events().at(start_up_time + cut.to, [this, region] {
       world_.reconnect(region);
       end_fault("heal " + plan_.regions[region]);
     });
@@ -153,27 +218,28 @@ class Run {
 
   void schedule_pause(const PlannedSpan& pause) {
     const NodeId id = node(pause.name);
-    world_.events().at(5s + pause.from, [this, id, until = 5s + pause.to] {
+    world_.events().at(start_up_time + pause.from, [this, id, until = start_up_time + pause.to] {
       begin_fault("pause " + world_.name(id));
       world_.pause(id, until);
     });
-    world_.events().at(5s + pause.to, [this, id] { end_fault(world_.name(id) + " goes on"); });
+    world_.events().at(start_up_time + pause.to, [this, id] { end_fault(world_.name(id) + " goes on"); });
   }
 
   void schedule_crash(const PlannedStop& stop) {
-    world_.events().at(5s + stop.at, [this, id = node(stop.node)] {
+    world_.events().at(start_up_time + stop.at, [this, id = node(stop.node)] {
       if (!world_.up(id)) return;
       begin_fault("crash " + world_.name(id));
       world_.crash(id);
       // Only a node that comes back ends these bad times; one that stays away is the new normal.
-      const bool comes_back = std::any_of(plan_.restarts.begin(), plan_.restarts.end(),
-                                          [&](const PlannedStop& s) { return s.node == world_.name(id); });
+      const bool comes_back =
+          std::any_of(plan_.restarts.begin(), plan_.restarts.end(),
+                      [&](const PlannedStop& s) { return is_same_name(s.node, world_.name(id)); });
       if (!comes_back) end_fault(world_.name(id) + " stays away");
     });
   }
 
   void schedule_restart(const PlannedStop& stop) {
-    world_.events().at(5s + stop.at, [this, id = node(stop.node)] {
+    world_.events().at(start_up_time + stop.at, [this, id = node(stop.node)] {
       if (world_.up(id)) return;
       world_.start(id);
       end_fault("restart " + world_.name(id));
@@ -233,7 +299,16 @@ class Run {
     report.seed = plan_.seed;
     report.warm_up = plan_.warm_up;
     report.duration = plan_.duration;
+    report.busy_for = plan_.duration;
+    if (plan_.load.trace && !plan_.load.repeats_trace)
+      report.busy_for = std::min(plan_.duration, trace_time(plan_) - plan_.warm_up);
+    report.capacity_bytes = plan_.capacity_bytes.front();
     report.nodes = static_cast<unsigned>(world_.size());
+    report.followers = static_cast<unsigned>(world_.size_with_followers() - world_.size());
+    for (NodeId id = 0; id < world_.size_with_followers(); ++id) {
+      const crdt::StoreStats stats = world_.up(id) ? world_.store(id).stats() : crdt::StoreStats{};
+      report.stores.push_back({world_.name(id), world_.up(id), stats.live, stats.bytes, stats.evictions});
+    }
     meter_.fill(report);
     for (HealReport& heal : report.heals) heal.at -= began_;
     for (std::size_t i = 0; i < plan_.regions.size(); ++i) report.regions[i].name = plan_.regions[i];
@@ -250,11 +325,13 @@ class Run {
     report.messages = world_.network().frames_delivered();
     report.steps_checked = checker_.checks();
     report.keys_compared = checker_.history().keys().size();
+    report.checks_one_key_of = sampling_of(plan_);
     report.transcript = transcript_.hash();
   }
 
   const Plan& plan_;
   World world_;
+  ServedWrites served_writes_;
   Checker checker_;
   Transcript transcript_;
   Meter meter_;
@@ -267,14 +344,14 @@ class Run {
 
 Report carry_out(const Plan& plan, std::ostream* transcript, const std::function<void(double)>& progress,
                  Recorder* recorder) {
-  Trace trace;
-  CacheLoadOptions load = plan.load;
-  if (!plan.trace.empty()) {
-    trace = Trace::read(plan.trace);
-    load.trace = &trace;
-  }
-  Run run{plan, transcript, recorder};
-  return run(load, progress);
+  if (plan.regions.size() > Meter::regions_max)
+    throw std::invalid_argument("a run has at most " + std::to_string(Meter::regions_max) +
+                                " regions; choose some with --regions");
+  if (plan.trace.empty() || plan.load.trace) return Run{plan, transcript, recorder}(progress);
+  const Trace trace = Trace::read(plan.trace);
+  Plan with_trace = plan;
+  with_trace.load.trace = &trace;
+  return Run{with_trace, transcript, recorder}(progress);
 }
 
 }  // namespace geolru::sim

@@ -28,13 +28,16 @@ struct PlannedStop {
 struct Plan {
   std::uint64_t seed = 1;
   std::vector<std::string> regions{"eu-west", "us-east", "ap-northeast"};
+  std::vector<std::vector<Us>> one_way =
+      {};  ///< The delays between `regions`. Empty: those of known regions.
   unsigned nodes_per_region = 2;
+  unsigned followers_per_region = 0;  ///< If there are any, they get the requests.
   /// The i-th node of each region has the i-th of each, counted round. 0 entries: bounded by bytes alone.
   std::vector<std::size_t> capacity_bytes{std::size_t{16} << 20}, capacity_entries{0};
   std::size_t copies = 1;  ///< 0: every node of a region keeps every key.
   Ms max_ttl{24 * 3600 * 1000};
   CacheLoadOptions load;
-  std::filesystem::path trace;  ///< Empty: Zipf.
+  std::filesystem::path trace;  ///< Read unless `load` has a trace. Empty: Zipf.
   Us warm_up{0};                ///< Load before anything is counted. Times of faults are since its beginning.
   Us duration{60s};             ///< After it.
   unsigned jitter_per_mille = 100;
@@ -45,6 +48,12 @@ struct Plan {
   std::vector<PlannedStop> crashes, restarts;
   std::vector<PlannedSpan> pauses;  ///< A node does nothing and hears nothing. Its links stay open.
 };
+
+/// The members find each other before the first request, for this long.
+inline constexpr Us start_up_time = 5s;
+
+/// Returns the time from the first request of `plan.load.trace` until one more request would be due.
+[[nodiscard]] Us trace_time(const Plan& plan);
 
 /// Parses a duration as the library does, and takes a bare number as seconds. Throws std::invalid_argument.
 [[nodiscard]] Us parse_time(const std::string& text);

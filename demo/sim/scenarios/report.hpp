@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -14,12 +15,49 @@ struct Delays {
   std::uint64_t count = 0;
   Us p50{0}, p99{0}, max{0}, mean{0};
 };
-[[nodiscard]] Delays summarise(std::vector<Us> delays);
+
+/// Collects delays exactly. Its memory grows with the number of distinct ones.
+class DelayCounts {
+ public:
+  void add(Us delay) { ++counts_[delay]; }
+  void add(const DelayCounts& more);
+  [[nodiscard]] bool empty() const { return counts_.empty(); }
+  [[nodiscard]] Delays summarise() const;
+
+ private:
+  std::map<Us, std::uint64_t> counts_;
+};
+
+/// The reads that returned an overwritten value. A read is stale if the database had changed its key before the
+/// read began. Its age is the time since that change.
+struct StaleReads {
+  std::uint64_t count = 0;
+  Us age_sum{0}, age_max{0};
+
+  void add(Us age) { add({1, age, age}); }
+  void add(const StaleReads& more);
+};
+
+/// What the requests of all regions have got from one kind of cache.
+struct Outcomes {
+  std::uint64_t queries = 0;
+  Delays read_time;  ///< Of all answered reads.
+  StaleReads stale;
+  std::uint64_t bytes_between_regions = 0;
+};
+
+/// The reads of one region that ended in one stretch of the run.
+struct ReadSample {
+  std::uint64_t reads = 0, hits = 0, stale = 0;
+  Us time_sum{0};
+};
 
 /// The requests of one region.
 struct RequestCounts {
   std::uint64_t gets = 0;  ///< Reads, each a get_or_load.
   std::uint64_t sets = 0;  ///< Overwrites. Loads count apart.
+  std::uint64_t erases = 0;
+  std::uint64_t refused = 0;  ///< Requests that were not made, because their node was down or paused.
   /// Reads by who answered them: the node that was asked, another one of the region, another region, the
   /// loader. The rest of `gets` was lost with its node, or still waited at the end.
   std::uint64_t by_this_node = 0, by_neighbour = 0, by_other_region = 0, by_loader = 0;
@@ -28,6 +66,7 @@ struct RequestCounts {
   /// The result of the same requests at one exact LRU with the combined capacity of the region's running
   /// nodes: its final number of entries, and its hits. Both are 0 if a node is bounded by bytes alone.
   std::uint64_t pooled_entries = 0, pooled_hits = 0;
+  StaleReads stale;
 };
 
 struct RegionReport : RequestCounts {
@@ -37,7 +76,10 @@ struct RegionReport : RequestCounts {
   /// Answered reads, from the call to its return. That includes the loader and every wait, also one that found
   /// nothing. A hit takes no time.
   Delays read_time;
-  std::uint64_t bytes_inside = 0;  ///< Of frames between two nodes of the region.
+  std::uint64_t bytes_inside = 0;  ///< Of frames between two members of the region.
+  std::uint64_t bytes_out = 0;     ///< Of frames to other regions.
+  std::vector<ReadSample>
+      reads_over_time;  ///< One for each `Report::sample_time`, from the first request on.
   unsigned nodes = 0;
   /// The most that other regions' writes may have been missing here, sampled every 100 ms.
   Us staleness_healthy{0}, staleness_faults{0};
@@ -58,6 +100,13 @@ struct LinkReport {
   std::uint64_t frames = 0, bytes = 0;
 };
 
+/// A member or a follower at the end of the run.
+struct NodeReport {
+  std::string name;
+  bool is_up = false;
+  std::uint64_t entries = 0, bytes = 0, evictions = 0;
+};
+
 /// Traffic from one region into another in good times.
 struct CrossingReport {
   std::uint64_t records = 0;  ///< Records, whether or not they were new to the receiver.
@@ -75,8 +124,16 @@ struct Report {
   std::uint64_t seed = 0;
   Us warm_up{0};   ///< What follows is not of this time …
   Us duration{0};  ///< … but of this, which comes after it.
-  unsigned nodes = 0;
+  Us busy_for{0};  ///< The part of `duration` that had requests. Rates refer to it.
+  Us sample_time{0};
+  unsigned nodes = 0, followers = 0;
+  std::size_t capacity_bytes = 0;  ///< Of the first node of each region.
+  std::vector<std::string> notes;  ///< What the reader should know about this run's input.
+  /// The same requests with geolru, with a cache in each region that only expires, and with one central cache.
+  Outcomes of_geolru, of_separate, of_central;
+  std::string central_region;
   std::vector<RegionReport> regions;
+  std::vector<NodeReport> stores;
   std::vector<PairReport> pairs;
   std::vector<LinkReport> links;
   std::vector<HealReport> heals;
@@ -90,6 +147,7 @@ struct Report {
   bool agreed = false;
   Us agreed_after{0};  ///< After the last operation.
   std::size_t keys_compared = 0, disagreements = 0;
+  std::uint64_t checks_one_key_of = 1;  ///< A long run checks a sample of its keys.
   std::string first_disagreement;
   std::string violation;  ///< Empty: all invariants held.
   std::uint64_t transcript = 0;

@@ -1,98 +1,102 @@
 // demo/sim/users/cache_load.cpp – see cache_load.hpp.
 #include "demo/sim/users/cache_load.hpp"
 
-#include <algorithm>
-#include <cmath>
-
 #include "demo/sim/users/load_call.hpp"
 #include "demo/sim/world/messages.hpp"
+#include "lib/atomic/operations.hpp"
 
 namespace geolru::sim {
 
-CacheLoad::CacheLoad(World& world, CacheLoadOptions options, std::uint64_t seed)
+CacheLoad::CacheLoad(World& world, const CacheLoadOptions& options, std::uint64_t seed, Us sample_time)
     : world_{world},
-      options_{options},
-      random_{seed},
-      zipf_{options.trace ? 1 : options.keys, options.zipf},
+      load_time_{options.load_time},
+      sample_time_{sample_time},
+      requests_{world, options, seed, [this](const Requests::Made& made) { request(made); }},
+      baselines_{world, truth_, options.load_time, requests_.weights()},
       counts_(world.regions().size()),
-      pools_(world.regions().size()) {
+      pools_(world.regions().size()),
+      samples_(world.regions().size()) {
   world_.watch(*this);
   for (std::size_t region = 0; region < pools_.size(); ++region) resize_pool(region, std::nullopt);
 }
 
 void CacheLoad::run() {
-  world_.is_source_down = false;
-  if (options_.trace) return next_traced(0, world_.now());
-  for (NodeId node = 0; node < world_.size(); ++node) next_drawn(node);
+  began_ = world_.now();
+  requests_.run();
 }
 
-void CacheLoad::next_drawn(NodeId node) {
-  const auto mean = static_cast<std::uint64_t>(1e6 / options_.operations_per_s);
-  world_.events().after(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, node] {
-    if (world_.is_source_down) return;
-    request(node, "k" + std::to_string(zipf_.draw(random_)), options_.ttl, options_.value_bytes);
-    next_drawn(node);
-  });
-}
-
-void CacheLoad::next_traced(std::size_t index, Us round_began) {
-  const auto& requests = options_.trace->requests;
-  const double spacing = 1e6 / (options_.operations_per_s * static_cast<double>(world_.size()));
-  if (index == requests.size()) {
-    index = 0;
-    // Every round has to advance virtual time, or a trace of one request would repeat for ever at one
-    // instant.
-    const bool keeps_own_pace = options_.trace->timed && world_.now() > round_began;
-    round_began =
-        world_.now() + (keeps_own_pace ? Us{0} : Us{std::max<std::int64_t>(1, std::llround(spacing))});
+void CacheLoad::request(const Requests::Made& made) {
+  const Asked asked{world_.region(made.node), made.key, made.ttl, made.bytes};
+  if (!world_.awake(made.node)) {
+    ++counts_of(made.node).refused;
+  } else if (made.op == Request::Op::get) {
+    get_or_load(made.node, asked);
+  } else {
+    write(made.node, asked, made.op == Request::Op::erase);
   }
-  const Request& r = requests[index];
-  const double offset = options_.trace->timed ? static_cast<double>(Us{r.at}.count()) / options_.trace_speed
-                                              : spacing * static_cast<double>(index);
-  world_.events().at(round_began + Us{static_cast<std::int64_t>(offset)}, [this, index, round_began] {
-    if (world_.is_source_down) return;
-    const Request& due = options_.trace->requests[index];
-    const Ms ttl = due.ttl.count() > 0 ? due.ttl : options_.ttl;
-    request(random_.below(world_.size()), options_.trace->keys[due.key], ttl, due.bytes);
-    next_traced(index + 1, round_began);
-  });
 }
 
-void CacheLoad::request(NodeId node, const std::string& key, Ms ttl, std::size_t bytes) {
-  if (!world_.awake(node)) return;
-  ttl = std::min(ttl, world_.spec(node).store.max_ttl);
-  if (!random_.chance(options_.writes_per_mille)) return get_or_load(node, key, ttl, bytes);
-  ++counts_of(node).sets;
-  pools_[world_.region(node)].write(world_.hash(key), world_.now(), ttl);
-  world_.set(node, key, ttl, bytes);
+// -- Writing -----------------------------------------------------------------------------------------
+
+void CacheLoad::write(NodeId node, const Asked& asked, bool is_erase) {
+  const KeyHash hash = world_.hash(asked.key);
+  ++(is_erase ? counts_of(node).erases : counts_of(node).sets);
+  is_erase ? pools_[asked.region].erase(hash) : pools_[asked.region].write(hash, world_.now(), asked.ttl);
+  const std::uint64_t id = world_.writes() + 1;
+  truth_.note_change(hash, id, world_.now());
+  baselines_.write(asked, is_erase ? std::nullopt : std::optional{id});
+  if (world_.follows(node)) return write_through_member(node, asked, is_erase);
+  is_erase ? world_.erase(node, asked.key)
+           : static_cast<void>(world_.set(node, asked.key, asked.ttl, asked.bytes));
+}
+
+void CacheLoad::write_through_member(NodeId follower, const Asked& asked, bool is_erase) {
+  Process& process = world_.process(follower);
+  const std::string value = World::value(world_.next_write_id(), asked.bytes, {});
+  const auto ignore = [](const gossip::Decision&) {};
+  if (is_erase) {
+    process.start<Asking>(ignore, gossip::CallRequest{process.next_id(), {.key = asked.key}},
+                          gossip::errand::Erase{{world_.hash(asked.key)}});
+  } else {
+    process.start<Asking>(ignore, process.set_request(asked.key, value, {.ttl = asked.ttl}),
+                          gossip::errand::Set{});
+  }
 }
 
 // -- Reading -----------------------------------------------------------------------------------------
 
-void CacheLoad::get_or_load(NodeId node, const std::string& key, Ms ttl, std::size_t bytes) {
+void CacheLoad::get_or_load(NodeId node, const Asked& asked) {
+  Read read{.node = node, .hash = world_.hash(asked.key), .called = world_.now(), .last_id = world_.writes()};
   ReadCounts& counts = counts_of(node);
   ++counts.gets;
-  if (pools_[world_.region(node)].read(world_.hash(key), world_.now(), ttl)) ++counts.pooled_hits;
-  const std::pair place{node, world_.hash(key)};
-  const bool is_first = !missed_.contains(place);
-  const std::shared_ptr<Missed> missed = missed_.try_emplace(place, std::make_shared<Missed>()).first->second;
-  LoadCall call{.keys = {key}, .options = {.ttl = ttl}, .takes = options_.load_time};
-  call.loader = [=, this](const std::string&) {
-    missed->is_loaded = true;
-    ++counts_of(node).loads;
-    Us& until = loading_until_[{world_.region(node), place.second}];
-    if (std::exchange(until, world_.now() + options_.load_time) > world_.now())
-      ++counts_of(node).duplicate_loads;
+  if (pools_[asked.region].read(read.hash, world_.now(), asked.ttl)) ++counts.pooled_hits;
+  baselines_.read(asked);
+  const auto [place, is_first] = missed_.try_emplace({read.hash, node}, std::make_shared<Missed>());
+  read.missed = place->second;
+  read.is_first = is_first;
+  LoadCall call{.keys = {asked.key}, .options = {.ttl = asked.ttl}, .takes = load_time_};
+  call.loader = [this, read, bytes = asked.bytes](const std::string&) {
+    read.missed->is_loaded = true;
+    note_load(read.node, read.hash);
     return Loaded{World::value(world_.next_write_id(), bytes, {})};
   };
-  call.then = [=, this, called = world_.now()](const std::string&, const std::optional<Value>&, bool is_hit) {
-    if (is_first) missed_.erase(place);
-    if (called < counted_since_ || world_.paused_since(node, called)) return;
-    counts_of(node).read_times.push_back(world_.now() - called);
-    is_hit ? static_cast<void>(++counts_of(node).by_this_node)
-           : count_answer(node, called, *missed, is_first);
+  call.then = [this, read](const std::string&, const std::optional<Value>& value, bool is_hit) {
+    if (read.is_first) missed_.erase({read.hash, read.node});
+    if (read.called >= counted_since_ && !world_.paused_since(read.node, read.called))
+      count_answer(read, value, is_hit);
   };
   sim::get_or_load(world_, node, std::move(call));
+}
+
+void CacheLoad::note_load(NodeId node, KeyHash hash) {
+  const std::pair place{world_.region(node), hash};
+  const Us until = world_.now() + load_time_;
+  ++counts_of(node).loads;
+  if (std::exchange(loading_until_[place], until) > world_.now()) ++counts_of(node).duplicate_loads;
+  world_.events().at(until, [this, place] {
+    const auto last = loading_until_.find(place);
+    if (last != loading_until_.end() && last->second <= world_.now()) loading_until_.erase(last);
+  });
 }
 
 void CacheLoad::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
@@ -105,13 +109,19 @@ void CacheLoad::delivering(NodeId to, NodeId from, const gossip::Received* recei
   }
 }
 
+/// A follower's read has waited for another region if a member of its own region got the value from there.
 void CacheLoad::note_sender(NodeId to, NodeId from, KeyHash hash) {
-  const auto missed = missed_.find({to, hash});
-  if (missed != missed_.end()) missed->second->is_far = world_.region(to) != world_.region(from);
+  const bool is_far = world_.region(to) != world_.region(from);
+  for (auto each = missed_.lower_bound({hash, 0}); each != missed_.end() && each->first.first == hash;
+       ++each) {
+    const NodeId reader = each->first.second;
+    if (reader == to) each->second->is_far = is_far;
+    if (world_.follows(reader) && world_.region(reader) == world_.region(to)) each->second->is_far |= is_far;
+  }
 }
 
 void CacheLoad::crashing(NodeId node) {
-  std::erase_if(missed_, [&](const auto& each) { return each.first.first == node; });
+  std::erase_if(missed_, [&](const auto& each) { return each.first.second == node; });
   resize_pool(world_.region(node), node);
 }
 
@@ -120,13 +130,30 @@ void CacheLoad::crashing(NodeId node) {
 void CacheLoad::begin_counting() {
   counted_since_ = world_.now();
   counts_.assign(counts_.size(), {});
+  baselines_.begin_counting();
 }
 
-void CacheLoad::count_answer(NodeId node, Us called, const Missed& missed, bool is_first) {
-  ReadCounts& counts = counts_of(node);
-  ++(missed.is_loaded ? counts.by_loader : missed.is_far ? counts.by_other_region : counts.by_neighbour);
-  if (is_first && !missed.is_loaded)
-    (missed.is_far ? counts.fetched_far : counts.fetched_near).push_back(world_.now() - called);
+void CacheLoad::count_answer(const Read& read, const std::optional<Value>& value, bool is_hit) {
+  ReadCounts& counts = counts_of(read.node);
+  const Us took = world_.now() - read.called;
+  const bool is_loaded = !is_hit && read.missed->is_loaded, is_far = read.missed->is_far;
+  counts.read_times.add(took);
+  ++(is_hit      ? counts.by_this_node
+     : is_loaded ? counts.by_loader
+     : is_far    ? counts.by_other_region
+                 : counts.by_neighbour);
+  if (read.is_first && !is_hit && !is_loaded) (is_far ? counts.fetched_far : counts.fetched_near).add(took);
+  const std::optional<Us> age =
+      value ? truth_.age_of(read.hash, World::write_id(value->str()), read.called, read.last_id)
+            : std::nullopt;
+  if (age) counts.stale.add(*age);
+
+  std::vector<ReadSample>& samples = samples_[world_.region(read.node)];
+  samples.resize(static_cast<std::size_t>((world_.now() - began_) / sample_time_) + 1);
+  ++samples.back().reads;
+  samples.back().hits += is_loaded ? 0 : 1;
+  samples.back().stale += age ? 1 : 0;
+  samples.back().time_sum += took;
 }
 
 /// To what the region's nodes hold together that are up; to nothing where one of them is bounded by bytes
@@ -143,18 +170,23 @@ void CacheLoad::resize_pool(std::size_t region, std::optional<NodeId> without) {
 }
 
 void CacheLoad::fill(Report& report) const {
-  std::vector<Us> read_times;
+  DelayCounts read_times;
   for (std::size_t i = 0; i < counts_.size(); ++i) {
     const ReadCounts& counts = counts_[i];
     RegionReport& region = report.regions[i];
     static_cast<RequestCounts&>(region) = counts;
-    region.fetched_near = summarise(counts.fetched_near);
-    region.fetched_far = summarise(counts.fetched_far);
-    region.read_time = summarise(counts.read_times);
-    read_times.insert(read_times.end(), counts.read_times.begin(), counts.read_times.end());
+    region.fetched_near = counts.fetched_near.summarise();
+    region.fetched_far = counts.fetched_far.summarise();
+    region.read_time = counts.read_times.summarise();
     region.pooled_entries = pools_[i].capacity();
+    region.reads_over_time = samples_[i];
+    read_times.add(counts.read_times);
+    report.of_geolru.queries += counts.loads;
+    report.of_geolru.stale.add(counts.stale);
   }
-  report.read_time = summarise(std::move(read_times));
+  report.read_time = report.of_geolru.read_time = read_times.summarise();
+  report.sample_time = sample_time_;
+  baselines_.fill(report);
 }
 
 }  // namespace geolru::sim

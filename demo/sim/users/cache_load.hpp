@@ -1,5 +1,5 @@
-// demo/sim/users/cache_load.hpp – users of a cache: a request is a get_or_load or overwrites its key. Measures how
-// the reads of each region were answered. Serialised.
+// demo/sim/users/cache_load.hpp – users of a cache: a request is a get_or_load, or changes its row in the database
+// and then sets or erases the key. Measures how the reads of each region were answered. Serialised.
 #pragma once
 
 #include <cstdint>
@@ -9,28 +9,16 @@
 #include <vector>
 
 #include "demo/sim/scenarios/report.hpp"
+#include "demo/sim/users/baselines.hpp"
 #include "demo/sim/users/pooled_lru.hpp"
-#include "demo/sim/users/trace.hpp"
-#include "demo/sim/users/workload.hpp"
-#include "demo/sim/world/world.hpp"
+#include "demo/sim/users/requests.hpp"
 
 namespace geolru::sim {
 
-struct CacheLoadOptions {
-  std::size_t keys = 10'000;
-  double zipf = 1.0;
-  double operations_per_s = 200;  ///< Of each node. A trace with times keeps its own, divided over the nodes.
-  unsigned writes_per_mille = 50;  ///< Requests that overwrite.
-  Ms ttl{600'000};
-  std::size_t value_bytes = 200;
-  Ms load_time{0};               ///< How long a loader takes.
-  const Trace* trace = nullptr;  ///< Instead of Zipf; it begins again at its end.
-  double trace_speed = 1.0;
-};
-
 class CacheLoad final : public Watcher {
  public:
-  CacheLoad(World& world, CacheLoadOptions options, std::uint64_t seed);
+  /// The report gets a sample of the reads for each `sample_time`.
+  CacheLoad(World& world, const CacheLoadOptions& options, std::uint64_t seed, Us sample_time);
   void run();
   /// Loads under way fail.
   void stop() { world_.is_source_down = true; }
@@ -51,28 +39,40 @@ class CacheLoad final : public Watcher {
   };
   /// As in RegionReport.
   struct ReadCounts : RequestCounts {
-    std::vector<Us> fetched_near, fetched_far, read_times;
+    DelayCounts fetched_near, fetched_far, read_times;
+  };
+  struct Read {
+    NodeId node = 0;
+    KeyHash hash{};
+    Us called{0};
+    std::uint64_t last_id = 0;  // World::writes() when the read began.
+    std::shared_ptr<Missed> missed;
+    bool is_first = false;  // No other reader of the node was missing the key.
   };
 
-  void next_drawn(NodeId node);
-  void next_traced(std::size_t index, Us round_began);
-  void request(NodeId node, const std::string& key, Ms ttl, std::size_t bytes);
-  void get_or_load(NodeId node, const std::string& key, Ms ttl, std::size_t bytes);
+  void request(const Requests::Made& made);
+  void write(NodeId node, const Asked& asked, bool is_erase);
+  void write_through_member(NodeId follower, const Asked& asked, bool is_erase);
+  void get_or_load(NodeId node, const Asked& asked);
+  void note_load(NodeId node, KeyHash hash);
   void note_sender(NodeId to, NodeId from, KeyHash hash);
-  void count_answer(NodeId node, Us called, const Missed& missed, bool is_first);
+  void count_answer(const Read& read, const std::optional<Value>& value, bool is_hit);
   void resize_pool(std::size_t region, std::optional<NodeId> without);
   [[nodiscard]] ReadCounts& counts_of(NodeId node) { return counts_[world_.region(node)]; }
 
   World& world_;
-  CacheLoadOptions options_;
-  Random random_;
-  Zipf zipf_;
-  std::map<std::pair<NodeId, KeyHash>, std::shared_ptr<Missed>> missed_;
-  std::map<std::pair<std::size_t, KeyHash>, Us>
-      loading_until_;               // By region: when the key's last loader returns.
-  std::vector<ReadCounts> counts_;  // by region
-  std::vector<PooledLru> pools_;    // likewise
-  Us counted_since_{0};
+  const Ms load_time_;
+  const Us sample_time_;
+  Requests requests_;
+  Truth truth_;
+  Baselines baselines_;
+  std::map<std::pair<KeyHash, NodeId>, std::shared_ptr<Missed>> missed_;
+  /// By region and key: when the last loader returns, for as long as it runs.
+  std::map<std::pair<std::size_t, KeyHash>, Us> loading_until_;
+  std::vector<ReadCounts> counts_;                // by region
+  std::vector<PooledLru> pools_;                  // likewise
+  std::vector<std::vector<ReadSample>> samples_;  // likewise
+  Us began_{0}, counted_since_{0};
 };
 
 }  // namespace geolru::sim

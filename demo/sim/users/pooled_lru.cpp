@@ -17,11 +17,15 @@ bool PooledLru::read(crdt::KeyHash key, Us now, Us ttl) {
 
 void PooledLru::write(crdt::KeyHash key, Us now, Us ttl) {
   if (capacity_ == 0) return;
-  if (const auto held = entries_by_key_.find(key); held != entries_by_key_.end()) drop(held->second);
+  erase(key);
   if (by_use_.size() == capacity_) evict_to_fit(now);
   by_use_.push_front({.key = key, .expires = now + ttl});
   entries_by_key_[key] = by_use_.begin();
   expirations_.insert({now + ttl, key});
+}
+
+void PooledLru::erase(crdt::KeyHash key) {
+  if (const auto held = entries_by_key_.find(key); held != entries_by_key_.end()) drop(held->second);
 }
 
 void PooledLru::resize(std::size_t capacity) {

@@ -23,6 +23,7 @@ class PooledLru {
   bool read(crdt::KeyHash key, Us now, Us ttl);
   /// Holds the key for `ttl`, as the one used last.
   void write(crdt::KeyHash key, Us now, Us ttl);
+  void erase(crdt::KeyHash key);
   /// Entries from now on. A smaller capacity drops the keys used longest ago.
   void resize(std::size_t capacity);
 

@@ -1,0 +1,131 @@
+#include "demo/sim/scenarios/question.hpp"
+
+#include <algorithm>
+#include <sstream>
+#include <stdexcept>
+
+#include "crdt/base/text.hpp"
+#include "crdt/limits.hpp"
+#include "demo/sim/world/regions.hpp"
+#include "demo/sim/world/round_trips.hpp"
+
+namespace geolru::sim {
+
+namespace {
+
+constexpr Us time_to_heal = 30s;
+/// The last reads of a trace get this long, beyond their loader's time.
+constexpr Us time_to_answer = 1s;
+
+struct NamedFault {
+  std::string text;
+  Us from{0}, to{0};
+};
+
+std::vector<NamedFault> faults_of(const Plan& plan) {
+  std::vector<NamedFault> faults;
+  for (const PlannedSpan& cut : plan.cuts) faults.push_back({"the cut of " + cut.name, cut.from, cut.to});
+  for (const PlannedSpan& pause : plan.pauses)
+    faults.push_back({"the pause of " + pause.name, pause.from, pause.to});
+  for (const PlannedStop& stop : plan.crashes)
+    faults.push_back({"the crash of " + stop.node, stop.at, stop.at});
+  for (const PlannedStop& stop : plan.restarts)
+    faults.push_back({"the restart of " + stop.node, stop.at, stop.at});
+  return faults;
+}
+
+std::string in_seconds(Us time) {
+  std::ostringstream text;
+  text << std::chrono::duration<double>{time}.count() << " s";
+  return text.str();
+}
+
+}  // namespace
+
+Question::Question(Plan asked, Given given) : plan{std::move(asked)}, given_{std::move(given)} {
+  if (!plan.trace.empty()) {
+    trace_ = std::make_unique<const Trace>(Trace::read(plan.trace));
+    plan.load.trace = trace_.get();
+    warnings = trace_->warnings;
+    check_trace_options();
+  }
+  choose_regions();
+  if (plan.load.load_time == Ms{0})
+    notes.emplace_back("The database answers in no time; give its real time with --load-ms.");
+}
+
+void Question::choose_regions() {
+  if (!given_.round_trips.empty()) {
+    const RoundTrips round_trips = RoundTrips::read(given_.round_trips);
+    if (!given_.regions) plan.regions = round_trips.regions();
+    for (std::string& region : plan.regions) region = round_trips.spelling_of(region);
+    plan.one_way = round_trips.one_way_delays(plan.regions);
+  } else if (!given_.regions && trace_ && !trace_->regions.empty()) {
+    plan.regions.clear();
+    for (const std::size_t place : place_regions(*trace_, known_regions())) {
+      if (std::ranges::count(plan.regions, known_regions()[place]) == 0)
+        plan.regions.push_back(known_regions()[place]);
+    }
+  }
+}
+
+void Question::check_trace_options() {
+  if (trace_->has_ops && given_.writes)
+    warnings.emplace_back("--writes is ignored, because the trace has the column op");
+  if (trace_->timed && given_.rate)
+    warnings.emplace_back("--rate is ignored, because the trace has times; use --speed");
+  if (trace_->has_sizes && given_.value_bytes)
+    warnings.emplace_back("--value-bytes is ignored, because the trace has sizes");
+  if (given_.value_bytes) plan.load.unsized_bytes = plan.load.value_bytes;
+  if (!trace_->has_sizes && !given_.value_bytes)
+    notes.emplace_back(
+        "The trace has no sizes, so each value takes a few bytes; give a size with --value-bytes.");
+  if (!trace_->has_ops && plan.load.writes_per_mille != 0) {
+    notes.push_back("The trace has no column op, so " + std::to_string(plan.load.writes_per_mille) +
+                    " in 1,000 requests are made writes; see --writes.");
+  }
+  for (const Request& request : trace_->requests) {
+    const std::string& key = trace_->keys[request.key];
+    if (key.size() > crdt::limits::key_bytes_max || request.bytes > crdt::limits::value_bytes_max) {
+      throw std::invalid_argument(
+          "the trace's request for " + text::quote(key) +
+          " has a key above 32 KiB or a value above 8 MiB, which geolru cannot store");
+    }
+  }
+}
+
+void Question::fit_duration() {
+  const Us trace_end = trace_ ? trace_time(plan) : Us{0};
+  if (!given_.duration) {
+    if (trace_ && trace_end <= plan.warm_up)
+      throw std::invalid_argument("--warm-up takes all of the trace, which lasts " + in_seconds(trace_end));
+    Us end = trace_ ? trace_end + plan.load.load_time + time_to_answer : plan.warm_up + plan.duration;
+    for (const NamedFault& fault : faults_of(plan)) end = std::max(end, fault.to + time_to_heal);
+    plan.duration = std::chrono::ceil<std::chrono::seconds>(end - plan.warm_up);
+  }
+  const Us end = plan.warm_up + plan.duration;
+  plan.load.repeats_trace = given_.duration && end > trace_end;
+  if (trace_ && plan.load.repeats_trace) {
+    warnings.push_back("the trace lasts " + in_seconds(trace_end) + " and the run " + in_seconds(end) +
+                       ", so the trace is repeated, which adds hits; leave out --duration to play it once");
+  } else if (end < trace_end) {
+    notes.push_back("The run plays only the first " + in_seconds(end) + " of the trace's " +
+                    in_seconds(trace_end) + '.');
+  }
+  warn_of_faults(trace_ && !plan.load.repeats_trace ? std::min(trace_end, end) : end);
+}
+
+void Question::warn_of_faults(Us requests_end) {
+  const Us end = plan.warm_up + plan.duration;
+  for (const NamedFault& fault : faults_of(plan)) {
+    if (fault.from >= end || fault.to > end) {
+      warnings.push_back(fault.text + (fault.from >= end ? " does not happen" : " does not heal") +
+                         " before the run ends at " + in_seconds(end) + "; leave out --duration to cover it");
+    } else if (fault.from >= requests_end) {
+      warnings.push_back(fault.text + " meets no request, because the trace ends at " +
+                         in_seconds(requests_end));
+    }
+  }
+}
+
+}  // namespace geolru::sim
