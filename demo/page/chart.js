@@ -12,7 +12,7 @@ class Chart {
   }
 
   /// series: {name, color, points: [[time, value or null], ...]}; bands: {from, to, text}; `cursor`: the time that values are
-  /// said of, else the last; `label(time)`: the words below the ends.
+  /// said of, else the last; `label(time)`: the words below the ends; `hasDots`: each point is marked.
   show(data) {
     this.data = data;
     this.redraw();
@@ -29,7 +29,7 @@ class Chart {
   }
 
   redraw() {
-    const { from, to, series, bands, cursor, label } = this.data;
+    const { from, to, series, bands, cursor, label, hasDots } = this.data;
     const width = this.box.clientWidth, height = 132, left = 44, bottom = 20, top = 6;
     if (!width) return;
     const most = Math.max(this.top, ...series.flatMap(({ points }) => points.map((point) => point[1] ?? 0)));
@@ -55,12 +55,17 @@ class Chart {
       line.style.stroke = color;
       return line;
     });
+    const dots = (hasDots ? series : []).flatMap(({ color, points }) => points.map(([time, value]) => {
+      const dot = draw("circle", { cx: x(time), cy: y(value), r: 3 }, draw("title", {}, `${label(time)}: ${this.format(value)}`));
+      dot.style.fill = color;
+      return dot;
+    }));
     const ends = [draw("text", { x: left, y: height - 4 }, label(from)),
       draw("text", { x: width - 1, y: height - 4, "text-anchor": "end" }, label(to))];
     const now = cursor === undefined ? [] : [draw("path", { class: "cursor", d: `M${x(cursor)} ${top}V${height - bottom}` })];
     for (const [name, value] of Object.entries({ width, height, viewBox: `0 0 ${width} ${height}` }))
       this.svg.setAttribute(name, value);
-    this.svg.replaceChildren(...faults, ...grid, ...lines, ...ends, ...now);
+    this.svg.replaceChildren(...faults, ...grid, ...lines, ...dots, ...ends, ...now);
     this.tell(series, cursor ?? to);
   }
 

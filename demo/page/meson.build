@@ -1,6 +1,6 @@
 # Each page becomes one file, which a browser opens by itself, and a string of pages.hpp.
 page_build = find_program('build.py')
-page_parts = files('chart.js', 'land.js', 'live.js', 'map.js', 'page.css', 'page.js', 'run.js')
+page_parts = files('chart.js', 'land.js', 'live.js', 'map.js', 'page.css', 'page.js', 'reads.js', 'run.js')
 page_files = []
 foreach name : ['live', 'run']
   page_files += custom_target(name + '.html', input : name + '.html', output : name + '.html',

@@ -73,6 +73,8 @@ const series = charts.map(([what]) => run.places.map((name, i) => ({
   }),
 })));
 
+const timeCharts = [...charts.map(([, chart], i) => [chart, series[i]]), ...readsOverTime(run.reads)];
+
 // -- One moment ------------------------------------------------------------------------------------------------------
 
 function headline(time, links) {
@@ -127,8 +129,8 @@ function show() {
   showPackets(time);
   showLines(time);
   const bands = faults.map((fault) => ({ ...fault, text: fault.a }));
-  charts.forEach(([, chart], i) => chart.show({
-    from: 0, to: end, cursor: time, series: series[i], bands: Chart.merged(bands), label: inSeconds }));
+  for (const [chart, lines] of timeCharts)
+    chart.show({ from: 0, to: end, cursor: time, series: lines, bands: Chart.merged(bands), label: inSeconds });
 }
 
 function move(time) {
@@ -168,4 +170,5 @@ find("outcome").classList.toggle("fault", !run.good);
 say(find("legend"), [isStill.matches ? "" : `Dots are messages${run.packet_stride > 1 ? `, one of ${run.packet_stride}` : ""}.`,
   "A broken red line is a cut.", run.faults_left_out ? `${run.faults_left_out} faults are not shown.` : ""].join(" "));
 drawFaults(faultRows());
+showSweep(run.sweep);
 move(end);

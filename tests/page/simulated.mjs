@@ -26,6 +26,14 @@ export async function runStory(browser) {
     expect(await page.count("img") === 0, "a key became an element");
   });
 
+  await claim("it charts the hits, the read time and the stale reads, with the faults behind them", async () => {
+    for (const title of ["Hits", "Read time", "Stale reads"]) {
+      const chart = page.page.getByRole("img", { name: new RegExp(`^${title}: eu-west \\d`) });
+      expect(await chart.locator(".line").count() === 3 && await chart.locator(".band").count() === 2, `${title} lacks a part`);
+    }
+    expect(await page.count("#sweep svg") === 0, "a single run has a sweep");
+  });
+
   await claim("scrubbed to the cut, it shows the region red, the fault and the transcript", async () => {
     await slider.fill("12");
     await page.sees("#headline", "ap-northeast is cut off");
@@ -48,6 +56,18 @@ export async function runStory(browser) {
     await page.page.waitForFunction(() => Number(document.getElementById("time").value) > 0.5);
   });
   await page.page.close();
+
+  await claim("a sweep is a curve with one dot for each capacity, and a region's name stays text", async () => {
+    writeFileSync(file("trips.csv"), "<b>Köln</b>,São Paulo,190\n");
+    simulate("--round-trips", file("trips.csv"), "--sweep-capacity", "1MiB,128KiB,256KiB", "--duration", "5s", "--rate", "50",
+      "--html", file("sweep.html"));
+    const sweep = await Page.open(browser, pathToFileURL(file("sweep.html")).href);
+    await sweep.sees("#reads", "<b>Köln</b>");
+    await sweep.sees("#sweep", "128 KiB");
+    expect(await sweep.count("#sweep circle") === 3 * 3 * 3, "a dot is missing");
+    await sweep.looksRight("sweep");
+    await sweep.page.close();
+  });
 
   await claim("a long run stays small", async () => {
     simulate("--rate", "40", "--duration", "3m", "--html", file("long.html"));
