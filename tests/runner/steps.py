@@ -291,12 +291,15 @@ def mutants(plan):
 def bench(plan):
     """each benchmark, small"""
     plan.nightly("small benchmarks", "tests/bench/run --smoke --build build", plan.folder("build").build())
+    plan.nightly("simulator's accuracy, small", "tests/bench/sim_accuracy.py build --seconds 10",
+                 plan.folder("build").build())
 
 
 @step("nightly")
 def bench_full(plan):
     """each benchmark, at full size"""
     plan.nightly("benchmarks", "tests/bench/run")
+    plan.nightly("simulator's accuracy", "tests/bench/sim_accuracy.py build", plan.folder("build").build())
 
 
 @step("nightly")
