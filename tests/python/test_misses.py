@@ -14,6 +14,7 @@ import msgpack
 import pytest
 
 import geolru
+from geolru._decorator import _receivers
 from rig import PATIENCE, eventually
 from support import in_thread, never
 
@@ -159,6 +160,44 @@ def test_a_change_of_self_outside_its_cached_methods_warns(cache, said, name, va
     setattr(library, name, value)
     asyncio.run(library.stock()), library.title(2), library.title(3)
     assert [f"Library.{name}" in str(each.message) for each in said] == [True] * warns
+
+
+class Wide:
+    def __init__(self):
+        vars(self).update((f"setting_{n}", n) for n in range(100))
+
+
+def test_hits_of_a_method_seldom_look_at_its_object_but_notice_a_change_in_the_end(cache, said):
+    class Shop(Wide):
+        @cache.cached
+        def price(self):
+            return 3
+
+    shop = Shop()
+    with mock.patch.object(_receivers, "state_of", wraps=_receivers.state_of) as looks:
+        assert all(shop.price() for _ in range(3000))
+    assert looks.call_count < 30 and not said
+    shop.setting_7 = "other"
+    assert all(shop.price() for _ in range(3000))
+    assert ["Shop.setting_7" in str(each.message) for each in said] == [True]
+
+
+@pytest.mark.parametrize("choices, warns", [({}, True), ({"key": "price:{item}"}, False), ({"ignore": "self"}, False)])
+def test_a_miss_notices_a_change_at_once_if_its_key_has_the_object(cache, said, choices, warns):
+    class Shop(Wide):
+        @cache.cached
+        def name(self):
+            return "shop"
+
+        @cache.cached(**choices)
+        def price(self, item):
+            return 3
+
+    shop = Shop()
+    assert all(shop.name() for _ in range(100))
+    shop.setting_7 = "other"
+    shop.price("tea")
+    assert len(said) == warns
 
 
 def scaled(factor):

@@ -62,7 +62,10 @@ class _Cached:
         self._owner: type | None = None
         self._warn = _warnings.Once(function, _warnings.AmbiguousKeyWarning)
         self.rules = Rules(function, choices.key, choices.ignore)
-        self._loader = _receivers.tracked(function, self._is_async) if self.rules.is_method else function
+        self._loader = function
+        if self.rules.is_method:
+            keys_self = choices.key is None and self.rules.parameters[0].name not in self.rules.unused()
+            self._loader = _receivers.tracked(function, self._is_async, self._on_left_out if keys_self else None)
         self._key_of = _rules.with_version(self.rules.for_key(self._on_left_out), choices.version)
         self._options_of = self.rules.for_options(choices.options, choices.tags)
         self._typed = cache._make_typed(self._result_type, function)

@@ -175,7 +175,7 @@ class KeyWriter:
         """
         known, content = _receivers.known.get(id(receiver)), ""
         if known:
-            known.check(receiver)
+            known.note_call(receiver)
         if not (known and known.is_whole):
             try:
                 if text := self._identity(receiver):
