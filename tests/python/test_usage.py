@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 import geolru
+from support import output_of, python
 
 TRACES = pathlib.Path(__file__).resolve().parents[2] / "demo/data"
 
@@ -30,3 +31,36 @@ def test_a_key_that_is_no_text_comes_as_bytes():
             assert cache.get(b"row:\xff") is None
         usage = cache.usage()
     assert (usage.hot_keys[0].key, usage.kinds[0].name, usage.kinds[0].hit_ratio) == (b"row:\xff", "row", 0)
+
+
+@pytest.mark.parametrize("serves", [False, True])
+def test_a_key_of_the_program_s_own_is_not_masked_although_it_looks_like_a_call(node, serves):
+    cache = node(serve_followers=serves)
+
+    @cache.cached(key="stock.level({item})")
+    def level(item):
+        return 1
+
+    cache.set("catalog.top(42)", "value")
+    for _ in range(5000):
+        cache.get("catalog.top(42)"), serves or level(7)
+    expected = {"catalog.top(42)"} if serves else {"catalog.top(42)", "stock.level(7)"}
+    assert {each.key for each in cache.usage().hot_keys} == expected
+
+
+def test_a_member_masks_the_keys_that_another_process_has_derived(node):
+    member = node(serve_followers=True)
+    output_of(python("""
+        import sys, geolru
+        cache = geolru.Cache(follow=True, seeds=[sys.argv[1]])
+        cache.wait_ready(60)
+
+        @cache.cached
+        def account(password):
+            return 1
+
+        for _ in range(300):
+            account.invalidate("sesame"), account("sesame")
+        """, member.members()[0].address))
+    shown = str(member.usage())
+    assert "account(#" in shown and "sesame" not in shown

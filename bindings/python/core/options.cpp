@@ -98,6 +98,7 @@ Ref options_summary(Options& options, Arguments) {
       .add("follow", options.follow)
       .add("may_be_guest", options.follow && !options.fallback_regions.empty())
       .add("has_secrets", !options.secrets.empty())
+      .add("serve_followers", options.serve_followers)
       .add("connect_timeout", options.connect_timeout)
       .add("confirm_writes", options.confirm_writes)
       .add("refresh_after", options.refresh_after)

@@ -209,9 +209,15 @@ class Cache(Constructible, Reading, Loading, Atomic):
 
         A key that the decorator derived is shown as its function and a digest.
         """
-        kinds, keys, prefixes = self._node().usage()
-        kinds = [each | {"name": _errors.shown(each["name"])} for each in kinds]
-        keys = [each | {"key": _errors.shown(each["key"])} for each in keys]
+        node, serves_followers = self._node(), self._own().serves_followers
+        kinds, keys, prefixes = node.usage()
+
+        def may_be_derived(key: Key) -> bool:
+            """A member also counts its followers' keys. A decorator's entry always has a tag."""
+            return serves_followers and (node.peek(key) is None or node.has_tag(key, "") is not None)
+
+        kinds = [each | {"name": _errors.shown(each["name"], serves_followers)} for each in kinds]
+        keys = [each | {"key": _errors.shown(each["key"], may_be_derived(each["key"]))} for each in keys]
         return _records.Usage(kinds=[*map(_records.KindUsage, kinds)],
                               hot_keys=[*map(_records.KeyUsage, keys)],
                               prefixes=[*map(_records.PrefixUsage, prefixes)])

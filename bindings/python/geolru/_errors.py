@@ -6,14 +6,21 @@ from typing import Any
 
 from ._options import Key
 
-# The name of a script or module, and that of a function. The form decides, since other processes derive keys.
-_DERIVED = re.compile(r"([^(]*@[0-9a-f]{12}|[\w/-]+)\.[\w.<>/-]+\(")
+# The name of a script or module, and that of a function.
+_CALL = re.compile(r"([^(]*@[0-9a-f]{12}|[\w/-]+)\.[\w.<>/-]+\(")
 _MISMATCH = re.compile(r'(?<=the entry of ").*(?=" differs from its source)')
 
+derived_prefixes: set[str] = set()  # The starts of the keys that this process's decorators derive.
 
-def shown(key: Key) -> Key:
-    """Replaces the arguments in a key that the decorator derived by a digest, since they may be secret."""
-    if isinstance(key, str) and (function := _DERIVED.match(key)):
+
+def shown(key: Key, may_be_derived_elsewhere: bool = False) -> Key:
+    """Replaces the arguments in a key that the decorator derived by a digest, since they may be secret.
+
+    Of another process's key only the form is known, so every key that looks like a call is then masked.
+    """
+    if not isinstance(key, str) or not (function := _CALL.match(key)):
+        return key
+    if function[0] in derived_prefixes or may_be_derived_elsewhere:
         return f"{function[0]}#{hashlib.sha256(key.encode()).hexdigest()[:12]})"
     return key
 

@@ -97,6 +97,7 @@ class Replica:
         self.role = _FOLLOWER if summary["follow"] and not is_closed else _MEMBER
         self._may_be_guest: bool = summary["may_be_guest"]  # A guest's copy cannot answer a checked fetch.
         self.has_cluster: bool = summary["replicated"]
+        self.serves_followers: bool = summary["serve_followers"]
         self.serves_stale: bool = summary["stale_if_error"] > 0
         self.has_source_lag: bool = summary["source_lag"] > 0
         self.confirms_writes: bool = summary["confirm_writes"] and self.has_cluster

@@ -7,7 +7,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from .. import _namespaces, _warnings
+from .. import _errors, _namespaces, _warnings
 from .._base import Base
 from .._core import MISSING, Call, call_of, close_call, reuse_call, reuse_key
 from .._loads import _borrowing, _task_loads, _thread_loads
@@ -79,10 +79,12 @@ class _Cached:
             choices.condition, borrowing_rule(choices.refresh, _borrowing.function_borrows),
             needs_thread=choices.refresh is None and callable(choices.key), on_unstorable=on_unstorable)
         names = () if choices.key is not None else (_functions.name_of(function), _keys_0_2.name_of(function))
+        prefixes = [f"{name}(" for name in set(names)]
+        _errors.derived_prefixes.update(prefixes)
         self._results = Results(
             cache, self._terms, Completer(self.rules.parameters, self.rules.unused(), self.rules.is_method),
             self._key_of, self.rules.for_key_of_0_2(), self._options_of or (lambda *_, **__: choices.options),
-            [f"{name}(" for name in set(names)], self._shelf.drop)
+            prefixes, self._shelf.drop)
         self._has_namesake = bool(names) and not self._claim(namespace)
 
     def _claim(self, name: str) -> bool:
