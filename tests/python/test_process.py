@@ -4,7 +4,7 @@ import sys
 import pytest
 
 import geolru
-from rig import PATIENCE, eventually, reserved_port
+from rig import PATIENCE, eventually, reserved_port, run
 from support import TOP, in_thread, output_of, python
 
 WAITS = """
@@ -110,6 +110,15 @@ def test_a_short_script_delivers_its_writes_at_exit(node):
     # The exit has only a second for its goodbye. If the machine was too busy for that, the script runs again.
     eventually(lambda: output_of(script) == "" and "old" not in cache
                and "left" in [member.state for member in cache.members()])
+
+
+@pytest.mark.parametrize("late_erase", [
+    "atexit.register(lambda: cache.erase('row'))",
+    "class Job: __del__ = lambda self: cache.erase('row')\njob = Job()"])
+def test_an_erase_after_the_exit_has_closed_the_cache_is_warned_of(node, late_erase):
+    script = f"import atexit, sys\n{late_erase}\nimport geolru\ncache = geolru.Cache(seeds=sys.argv[1])\ncache.get('row')"
+    status, _, errors = run(python(script, address_of(node())))
+    assert status == 0 and "this cache is closed" in errors
 
 
 def test_a_fork_that_python_is_not_told_of_opens_a_new_node():

@@ -23,6 +23,11 @@ void Mailbox::push(Message&& message) {
   if (messages_.size() == 1) ::eventfd_write(descriptor_, 1);
 }
 
+bool Mailbox::is_closed() {
+  const std::lock_guard lock{mutex_};
+  return is_closed_;
+}
+
 bool Mailbox::offer(Message message) {
   const std::lock_guard lock{mutex_};
   if (is_closed_ || messages_.size() >= capacity_) return false;

@@ -35,6 +35,7 @@ class Mailbox {
   /// Drops all messages, also later ones, and wakes the reader.
   void close();
 
+  [[nodiscard]] bool is_closed();
   [[nodiscard]] int descriptor() const { return descriptor_; }
 
  private:

@@ -20,6 +20,8 @@ inline constexpr bool survives_fork<SharedClock> = true;
 decltype(Options::log) log_into(PyObject* mailbox, PyObject* log) {
   return [mailbox = Box<SharedMailbox>::unwrap(mailbox), log = Kept{log}, lost = std::size_t{0}](
              LogLevel level, std::string_view line) mutable {
+    // The mailbox closes when the interpreter begins to exit. Later handlers and finalizers may still write.
+    if (mailbox->is_closed()) return level >= LogLevel::warning ? log_to_stderr(level, line) : void();
     const auto post = [&](LogLevel severity, std::string text) {
       return mailbox->offer([log = log, severity, text = std::move(text)] {
         return tuple_of(log.get(), static_cast<int>(severity), text);
@@ -96,9 +98,9 @@ Ref options_summary(Options& options, Arguments) {
   return Fields{}
       .add("replicated", !options.listen.empty() || !options.seeds.empty())
       .add("follow", options.follow)
+      .add("serve_followers", options.serve_followers)
       .add("may_be_guest", options.follow && !options.fallback_regions.empty())
       .add("has_secrets", !options.secrets.empty())
-      .add("serve_followers", options.serve_followers)
       .add("connect_timeout", options.connect_timeout)
       .add("confirm_writes", options.confirm_writes)
       .add("refresh_after", options.refresh_after)

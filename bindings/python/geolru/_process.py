@@ -116,10 +116,14 @@ class Process:
             signals.worker_process_shutdown.connect(_close_all, weak=False)
 
     def close_all(self) -> None:
+        """Called when the process is about to end."""
         with self.lock:
             caches = list(self._open)
         for cache in caches:
             cache.close()
+        # The courier may never run again, so the library writes later warnings to standard error itself.
+        self.log.flush(timeout=1)
+        self.log.stop(timeout=0)
 
     def run_in_background(self, work: Callable[[], object]) -> bool:
         """Runs `work` on a new daemon thread. Returns False if too many are running."""
