@@ -182,7 +182,8 @@ def test_hits_of_a_method_seldom_look_at_its_object_but_notice_a_change_in_the_e
     assert ["Shop.setting_7" in str(each.message) for each in said] == [True]
 
 
-@pytest.mark.parametrize("choices, warns", [({}, True), ({"key": "price:{item}"}, False), ({"ignore": "self"}, False)])
+@pytest.mark.parametrize("choices, warns", [
+    ({}, True), ({"key": "price:{item}"}, False), ({"ignore": "self"}, False)])
 def test_a_miss_notices_a_change_at_once_if_its_key_has_the_object(cache, said, choices, warns):
     class Shop(Wide):
         @cache.cached

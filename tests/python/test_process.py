@@ -116,7 +116,8 @@ def test_a_short_script_delivers_its_writes_at_exit(node):
     "atexit.register(lambda: cache.erase('row'))",
     "class Job: __del__ = lambda self: cache.erase('row')\njob = Job()"])
 def test_an_erase_after_the_exit_has_closed_the_cache_is_warned_of(node, late_erase):
-    script = f"import atexit, sys\n{late_erase}\nimport geolru\ncache = geolru.Cache(seeds=sys.argv[1])\ncache.get('row')"
+    opening = "import geolru\ncache = geolru.Cache(seeds=sys.argv[1])\ncache.get('row')"
+    script = f"import atexit, sys\n{late_erase}\n{opening}"
     status, _, errors = run(python(script, address_of(node())))
     assert status == 0 and "this cache is closed" in errors
 

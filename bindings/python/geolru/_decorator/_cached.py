@@ -65,7 +65,8 @@ class _Cached:
         self._loader = function
         if self.rules.is_method:
             keys_self = choices.key is None and self.rules.parameters[0].name not in self.rules.unused()
-            self._loader = _receivers.tracked(function, self._is_async, self._on_left_out if keys_self else None)
+            report = self._on_left_out if keys_self else None
+            self._loader = _receivers.tracked(function, self._is_async, report)
         self._key_of = _rules.with_version(self.rules.for_key(self._on_left_out), choices.version)
         self._options_of = self.rules.for_options(choices.options, choices.tags)
         self._typed = cache._make_typed(self._result_type, function)

@@ -1,7 +1,8 @@
 """Remembers the `self` of cached methods as it was at its first cached call, and notices later changes.
 
-A change during a cached method of the object, such as that of a counter, counts as the method's own. Looking for changes
-takes time for each attribute, so it is done on every miss, but only on the first hits and a thinning sample of the rest.
+A change during a cached method of the object, such as that of a counter, counts as the method's own.
+Looking for changes takes time for each attribute. So it is done on every miss, but only on the first hits and
+on a thinning sample of the rest.
 """
 import functools
 import weakref
