@@ -372,10 +372,11 @@ void Checker::check_bounds(NodeId node, const crdt::StoreStats& stats) const {
   }
   const Network& network = world_.network();
   check("Bounded: a link was given more than its window", network.unsent_max(),
-        limits::link_unsent_bytes_max);
+        limits::link_unsent_bytes_max + options_.unchunked_bytes);
   check("Bounded: a link was given more though its window was full", network.overfill_max(), overfill_most);
   check("Liveness: links were given up over which bytes came", network.false_timeouts(), 0);
-  check("Bounded: a message keeps others waiting for long", network.frame_max(), frame_most);
+  check("Bounded: a message keeps others waiting for long", network.frame_max(),
+        frame_most + options_.unchunked_bytes);
 }
 
 void Checker::check_invariants(NodeId node, NodeView& view) {

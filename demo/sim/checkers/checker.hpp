@@ -27,6 +27,8 @@ struct CheckerOptions {
   Us invariants_every{5'000'000};  ///< And those of its engine and its store.
   /// The history has every write of the keys that are checked, so a run of millions of requests needs a sample.
   std::uint64_t one_key_of = 1;
+  /// The largest value of any follower, if that exceeds a chunk. Only members send values to each other in chunks.
+  std::size_t unchunked_bytes = 0;
 };
 
 class Checker final : public Watcher {
