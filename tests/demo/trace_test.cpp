@@ -98,6 +98,8 @@ TEST_CASE("trace: a file that cannot be read names the line and the cause", "[si
       {"a,1\n,2\n", "line 2: the key is empty"},
       {"0,a,30,get\n1,b,40,get\n", "line 1: \"a\" is not a valid size"},
       {"time,size,weight\n0,a,30\n", "line 1: no column has the keys"},
+      {"t_ms,key\n0,a\n1700000000000,a\n", "line 3: the time jumps by years"},
+      {"time,key\n2027-01-04T09:00:00Z,a\n", "line 2: \"2027-01-04T09:00:00Z\" is a date"},
       {"key,op\na,get\nb,incr\n", "line 3: the op \"incr\" is not get, set or erase"},
       {"t_ms,key\n0,a\n#DIV/0!,b\n", "line 3: \"#DIV/0!\" is not a valid duration"},
       {"key,region,op\na,,get\n", "line 2: the region is empty"},
@@ -133,6 +135,13 @@ TEST_CASE("trace: a file of many blocks loses no line, and an error names its li
   CHECK(trace.keys == Keys{key});
   CHECK(trace.requests.size() == 2'500);
   CHECK_THROWS_WITH(read_content(content + "soon,a"), ContainsSubstring("line 2502: "));
+}
+
+TEST_CASE("trace: requests are played by their times, and else in the order of their lines", "[sim]") {
+  const Trace trace = Trace::parse("t_ms,key\n1700000000020,a\n,b\n1700000000000,c\n1700000000020,d\n");
+  CHECK(trace.requests ==
+        std::vector<Request>{
+            {.key = 2}, {.key = 0, .at = 20ms}, {.key = 1, .at = 20ms}, {.key = 3, .at = 20ms}});
 }
 
 TEST_CASE("trace: a header may put the key anywhere, whatever the other columns hold", "[sim]") {

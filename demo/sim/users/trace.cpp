@@ -14,6 +14,8 @@ namespace geolru::sim {
 
 namespace {
 
+constexpr crdt::Ms unix_seconds_min{1'000'000'000}, unix_ms_min{100'000'000'000};
+
 Request::Op parse_op(std::string_view cell) {
   const std::string name = text::lower(cell);
   if (name == "get") return Request::Op::get;
@@ -75,6 +77,7 @@ class TraceParser {
   Trace finish() {
     if (!sum_error_.empty()) throw std::runtime_error(sum_error_);
     if (trace_.requests.empty()) throw std::runtime_error("the trace has no requests");
+    order_by_time();
     trace_.has_ops = layout_.field[op_column] != Layout::absent;
     trace_.warnings = layout_.warnings;
     return std::move(trace_);
@@ -137,6 +140,9 @@ class TraceParser {
     };
     const auto duration = [&](Column column) {
       if (cell(column).empty()) return crdt::Ms{0};
+      if (column == time_column && cell(column).find(':') != std::string_view::npos)
+        throw std::invalid_argument(text::quote(cell(column)) +
+                                    " is a date or a time of day; write the milliseconds since 1970");
       // Three decimals are ordinary only for a time in seconds.
       if (has_thousands_point(cell(column)) && (column == ttl_column || layout_.unit[column] == crdt::Ms{1}))
         throw std::invalid_argument("the point in " + text::quote(cell(column)) +
@@ -152,11 +158,10 @@ class TraceParser {
     Request request{.key = key_numbers_.number_of(key),
                     .bytes = static_cast<std::uint32_t>(bytes),
                     .ttl = std::chrono::duration_cast<Request::Ttl>(ttl),
-                    .at = since_start(duration(time_column))};
+                    .at = cell(time_column).empty() ? last_time() : checked_time(duration(time_column))};
     if (layout_.field[region_column] != Layout::absent)
       request.region = number_of_region(cell(region_column));
     if (layout_.field[op_column] != Layout::absent) request.op = parse_op(cell(op_column));
-    trace_.timed |= request.at.count() > 0;
     trace_.has_sizes |= !cell(size_column).empty();
     trace_.requests.push_back(request);
   }
@@ -174,15 +179,30 @@ class TraceParser {
     return static_cast<std::uint16_t>(known - trace_.regions.begin());
   }
 
-  /// Makes Unix times relative to the first request. Without that, nothing would be played for decades.
-  crdt::Ms since_start(crdt::Ms time) {
-    if (trace_.requests.empty() && time >= crdt::Ms{1'000'000'000}) {
-      if (time < crdt::Ms{100'000'000'000})
-        throw std::invalid_argument(
-            "the time looks like Unix seconds; use milliseconds, or name the column time_s");
-      start_ = time;
-    }
-    return std::max(time - start_, crdt::Ms{0});
+  [[nodiscard]] crdt::Ms last_time() const {
+    return trace_.requests.empty() ? crdt::Ms{0} : trace_.requests.back().at;
+  }
+
+  /// All times must count from the same moment, which is either 1970 or the start of the trace.
+  crdt::Ms checked_time(crdt::Ms time) {
+    const bool is_unix = time >= unix_ms_min;
+    if (trace_.requests.empty() && !is_unix && time >= unix_seconds_min)
+      throw std::invalid_argument(
+          "the time looks like Unix seconds; use milliseconds, or name the column time_s");
+    if (!trace_.requests.empty() && is_unix != (last_time() >= unix_ms_min))
+      throw std::invalid_argument(
+          "the time jumps by years; count all times from 1970, or all from the first request");
+    return time;
+  }
+
+  /// Logs may be newest first, or come from several servers in turn. Unix times become relative to the first request.
+  void order_by_time() {
+    std::vector<Request>& requests = trace_.requests;
+    if (!std::ranges::is_sorted(requests, {}, &Request::at))
+      std::ranges::stable_sort(requests, {}, &Request::at);
+    const crdt::Ms start = requests.front().at >= unix_ms_min ? requests.front().at : crdt::Ms{0};
+    for (Request& request : requests) request.at -= start;
+    trace_.timed = requests.back().at.count() > 0;
   }
 
   std::string first_block_;  // `form_` points into it.
@@ -191,7 +211,6 @@ class TraceParser {
   bool before_header_ = false;
   std::string sum_error_;  // Set while the last line so far looks like a sum.
   Layout layout_;
-  crdt::Ms start_{0};
   Trace trace_;
   KeyNumbers key_numbers_{trace_.keys};
 };

@@ -38,7 +38,7 @@ struct Trace {
   };
 
   std::vector<std::string> keys;
-  std::vector<Request> requests;  ///< Never empty after read() or parse().
+  std::vector<Request> requests;  ///< In the order of their times. Never empty after read() or parse().
   std::vector<Region> regions;    ///< Empty without the column `region`.
   bool timed = false, has_sizes = false, has_ops = false;
   std::vector<std::string> warnings;  ///< What has become of the columns with unknown names.

@@ -137,7 +137,7 @@ Layout Layout::of_header(const Fields& header, const std::vector<Fields>& rows) 
                               (keeps_meaning
                                    ? std::string{"is read as "} + default_names[i] + " because of its place"
                                    : "is ignored") +
-                              "; the known ones are key, size, ttl, t_ms, region and op");
+                              "; the known ones are key, size, ttl, t_ms or time_s, region and op");
   }
   if (layout.field[key_column] == absent)
     throw std::invalid_argument(
