@@ -171,4 +171,6 @@ say(find("legend"), [isStill.matches ? "" : `Dots are messages${run.packet_strid
   "A broken red line is a cut.", run.faults_left_out ? `${run.faults_left_out} faults are not shown.` : ""].join(" "));
 drawFaults(faultRows());
 showSweep(run.sweep);
+say(find("answer"), run.answer);
+find("answer").hidden = !run.answer;
 move(end);

@@ -113,6 +113,8 @@ std::string wins_of(const Outcomes& other, const Outcomes& own) {
 
 void print_notes(std::ostream& out, const Report& report) {
   const RegionReport all = all_regions(report);
+  if (!report.violation.empty())
+    out << "THE RUN STOPPED EARLY at a violated invariant, so these figures are incomplete.\n";
   if (const std::uint64_t lost = all.refused + all.gets - all.read_time.count; lost != 0)
     out << lost << " requests got no answer, because their node was down or paused, or the run ended.\n";
   for (const std::string& note : report.notes) out << note << '\n';
@@ -142,8 +144,11 @@ void print_sweep(std::ostream& out, std::span<const Report> runs) {
       << fixed(ms(last.duration) / 1000, 1)
       << " s of virtual time; the reads of all regions, by the capacity of a node\n";
   std::vector<Cells> rows{answer_heads("capacity")};
-  for (const Report& run : runs)
+  rows.back().emplace_back("used");
+  for (const Report& run : runs) {
     rows.push_back(answer_cells(size_text(static_cast<double>(run.capacity_bytes)), all_regions(run), run));
+    rows.back().push_back(size_text(static_cast<double>(run.store_bytes_max)));
+  }
   print_table(out, rows);
   print_notes(out, last);
   for (const Report& run : runs) {

@@ -4,10 +4,13 @@
 #include <chrono>
 #include <cmath>
 #include <nlohmann/json.hpp>
+#include <sstream>
 #include <string>
 #include <string_view>
 
+#include "crdt/base/text.hpp"
 #include "demo/page/pages.hpp"
+#include "demo/report/answer.hpp"
 #include "demo/report/figures.hpp"
 #include "demo/sim/scenarios/plan.hpp"
 
@@ -66,6 +69,10 @@ void write_page(std::ostream& out, const Recording& run, const Verdict& verdict,
       {"packets", Json::array()},
       {"faults", Json::array()}};
   json["reads"] = reports.empty() ? Json::array() : reads_over_time(reports.back());
+  std::ostringstream answer;
+  if (reports.size() == 1) print_answer(answer, reports.front());
+  if (reports.size() > 1) print_sweep(answer, reports);
+  json["answer"] = text::trim(answer.view());
   json["sweep"] = Json::array();
   for (const Report& report : reports) json["sweep"].push_back(sweep_point(report));
   for (const auto& [name, region] : run.nodes) json["nodes"].push_back({name, region});

@@ -156,6 +156,15 @@ TEST_CASE("answer: the members' invariants hold with followers, also through fau
   CHECK(report.keys_compared > 200);
 }
 
+TEST_CASE("answer: followers may have the largest values", "[sim]") {
+  Plan plan = two_regions();
+  plan.followers_per_region = 1;
+  plan.capacity_bytes = {std::size_t{256} << 20};
+  const Report report = report_on(
+      ask("t_ms,key,size,region,op\n0,k,8MiB,Köln,set\n0,l,8MiB,Köln,set\n3000,k,8MiB,Lima,get\n", plan));
+  CHECK(report.regions.at(1).by_neighbour == 1);
+}
+
 TEST_CASE("question: without a duration, the trace is played once, and every fault heals", "[sim]") {
   Plan plan = two_regions();
   const Question whole = ask(price_changes, plan);
@@ -185,6 +194,18 @@ TEST_CASE("question: a duration that repeats the trace or omits a fault gets a w
   CHECK_THAT(warnings(5s, {{"Lima", 5s, 6s}}), ContainsSubstring("the cut of Lima does not happen"));
   CHECK_THAT(warnings(5s, {{"Lima", 4s, 6s}}), ContainsSubstring("the cut of Lima does not heal"));
   CHECK_THAT(warnings(5s, {{"Lima", 8s, 9s}}, false), ContainsSubstring("meets no request"));
+}
+
+TEST_CASE("question: a fault that cannot show in the figures gets a warning", "[sim]") {
+  Plan plan = two_regions();
+  plan.warm_up = 3s;
+  plan.cuts = {{"Lima", 1s, 2s}};
+  plan.crashes = {{"Lima-1", 5s}};
+  plan.restarts = {{"Lima-1", 4s}};
+  const std::vector<std::string> warnings = ask(price_changes, plan).warnings;
+  REQUIRE(warnings.size() == 2);
+  CHECK_THAT(warnings[0], ContainsSubstring("the cut of Lima ends during the warm-up"));
+  CHECK_THAT(warnings[1], ContainsSubstring("the restart of Lima-1 does nothing"));
 }
 
 TEST_CASE("question: a region that the run lacks is refused with its line", "[sim]") {

@@ -31,6 +31,7 @@ export async function runStory(browser) {
       const chart = page.page.getByRole("img", { name: new RegExp(`^${title}: eu-west \\d`) });
       expect(await chart.locator(".line").count() === 3 && await chart.locator(".band").count() === 2, `${title} lacks a part`);
     }
+    await page.sees("#answer", "separate caches");
     expect(await page.count("#sweep svg") === 0, "a single run has a sweep");
   });
 

@@ -49,7 +49,7 @@ Us trace_time(const Plan& plan) {
   const auto requests = static_cast<double>(trace.requests.size());
   double gap = plan.load.spacing(plan.regions.size() * plan.nodes_per_region), last = gap * (requests - 1);
   if (trace.timed) {
-    const Us recorded = std::ranges::max(trace.requests, {}, &Request::at).at;
+    const Us recorded = trace.requests.back().at;
     last = static_cast<double>(recorded.count()) / plan.load.trace_speed;
     gap = last / std::max(requests - 1, 1.0);
   }
@@ -99,6 +99,16 @@ std::uint64_t sampling_of(const Plan& plan) {
                                        : std::bit_ceil(static_cast<std::uint64_t>(requests / sampled_max));
 }
 
+/// Returns the size of the largest value that a follower sends or gets, or 0 if it is no larger than a chunk.
+std::size_t unchunked_bytes_of(const Plan& plan) {
+  const Trace* const trace = plan.load.trace;
+  const std::size_t largest = trace == nullptr ? plan.load.value_bytes
+                              : trace->has_sizes
+                                  ? std::ranges::max(trace->requests, {}, &Request::bytes).bytes
+                                  : plan.load.unsized_bytes;
+  return plan.followers_per_region != 0 && largest > crdt::limits::whole_value_bytes_max ? largest : 0;
+}
+
 /// A planned run while it runs.
 class Run {
  public:
@@ -111,7 +121,8 @@ class Run {
                   .replay = "the same command",
                   .everything_every = 5s,
                   .invariants_every = 5s * sampling_of(plan),
-                  .one_key_of = sampling_of(plan)}},
+                  .one_key_of = sampling_of(plan),
+                  .unchunked_bytes = unchunked_bytes_of(plan)}},
         transcript_{world_, transcript},
         meter_{world_} {
     for (unsigned i = 0; i < plan.nodes_per_region; ++i) {

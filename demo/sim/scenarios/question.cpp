@@ -14,6 +14,7 @@ namespace geolru::sim {
 namespace {
 
 constexpr Us time_to_heal = 30s;
+constexpr Us long_trace = 24h;
 /// The last reads of a trace get this long, beyond their loader's time.
 constexpr Us time_to_answer = 1s;
 
@@ -99,6 +100,9 @@ void Question::fit_duration() {
   if (!given_.duration) {
     if (trace_ && trace_end <= plan.warm_up)
       throw std::invalid_argument("--warm-up takes all of the trace, which lasts " + in_seconds(trace_end));
+    if (trace_end > long_trace)
+      warnings.push_back("the trace lasts " + in_seconds(trace_end) +
+                         ", which takes long to simulate; see --speed and --duration");
     Us end = trace_ ? trace_end + plan.load.load_time + time_to_answer : plan.warm_up + plan.duration;
     for (const NamedFault& fault : faults_of(plan)) end = std::max(end, fault.to + time_to_heal);
     plan.duration = std::chrono::ceil<std::chrono::seconds>(end - plan.warm_up);
@@ -124,7 +128,17 @@ void Question::warn_of_faults(Us requests_end) {
     } else if (fault.from >= requests_end) {
       warnings.push_back(fault.text + " meets no request, because the trace ends at " +
                          in_seconds(requests_end));
+    } else if (fault.from < fault.to && fault.to <= plan.warm_up) {
+      warnings.push_back(fault.text + " ends during the warm-up, whose reads are not counted");
     }
+  }
+  for (const PlannedStop& restart : plan.restarts) {
+    const auto precedes = [&](const PlannedStop& crash) {
+      return is_same_name(crash.node, restart.node) && crash.at <= restart.at;
+    };
+    if (std::ranges::none_of(plan.crashes, precedes))
+      warnings.push_back("the restart of " + restart.node +
+                         " does nothing, because no --crash of that node precedes it");
   }
 }
 
