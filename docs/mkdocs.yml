@@ -38,6 +38,7 @@ nav:
       - Regions: guide/regions.md
       - Boost.Asio and Beast: guide/asio.md
       - Testing: guide/testing.md
+      - Size a cluster with the simulator: guide/simulator.md
   - Integrations:
       - C++: integrations/cpp.md
       - C: integrations/c.md

@@ -37,7 +37,9 @@ zero does not make a number octal.
 
 A trace has one request a line: _key_ [_size_ [_ttl_ [_t\_ms_]]], with the size in bytes, the time to live in seconds and the
 time in milliseconds since the first request. Spaces, tabs, commas or semicolons separate the columns. A header row may name
-them in any order. Blank lines and comments that start with *#* are skipped. The file may be compressed with gzip or zstd.
+them in any order, and add the columns *region* and *op* (get, set or erase). Blank lines and comments that start with *#* are skipped. The file may be compressed with gzip or zstd.
+
+The file of *--round-trips* has lines of _region_,_region_,_milliseconds_. One direction of each pair suffices.
 
 # EXAMPLES
 
@@ -48,6 +50,10 @@ Three regions, of which one is cut off for ten seconds:
 How much a region of eight nodes answers by itself:
 
 	$ geolru-sim --nodes-per-region 8 --capacity-entries 1000 --warm-up 30s
+
+The memory that your own regions and requests need:
+
+	$ geolru-sim --round-trips trips.csv --trace requests.csv --load-ms 20 --sweep-capacity 16MiB,64MiB,256MiB
 
 # EXIT STATUS
 
