@@ -12,7 +12,7 @@ if http_dep.found() and sqlite_dep.found()
   examples += {'web_service' : [http_dep, sqlite_dep]}
 endif
 if has_boost or with_tests.enabled()
-  examples += {'beast_service' : [threads_dep]}
+  examples += {'beast_service' : [asio_dep]}
 endif
 
 example_programs = []
