@@ -13,9 +13,9 @@ std::string_view text_or(Call& call, std::string_view missing) {
 }
 
 void append(Call& call) {
-  std::string text = std::string{text_or(call, "")}.append(call.arguments[2]);
-  call.reply.integer(text.size());
-  call.draft().amend(Type::string, std::move(text));
+  Draft& draft = call.draft();
+  draft.write_at(draft.size(), call.arguments[2]);
+  call.reply.integer(draft.size());
 }
 
 void getrange(Call& call) {
@@ -34,13 +34,10 @@ void setrange(Call& call) {
   if (call.integer(2) < 0) throw CommandError{"ERR offset is out of range"};
   const auto offset = static_cast<std::size_t>(call.integer(2));
   const std::string_view part = call.arguments[3];
-  std::string text{text_or(call, "")};
-  if (part.empty()) return call.reply.integer(text.size());
-  check_size("value", offset + part.size(), value_bytes_max);
-  text.resize(std::max(text.size(), offset + part.size()));
-  text.replace(offset, part.size(), part);
-  call.reply.integer(text.size());
-  call.draft().amend(Type::string, std::move(text));
+  const std::size_t size = text_or(call, "").size();
+  if (part.empty()) return call.reply.integer(size);
+  call.draft().write_at(offset, part);
+  call.reply.integer(call.draft().size());
 }
 
 void add(Call& call, std::int64_t amount) {

@@ -1,8 +1,9 @@
-// server/commands/hashes.cpp – the commands on hashes. A change decodes the whole hash, and writes it all.
+// server/commands/hashes.cpp – the commands on hashes. A hash is one value, so each commit writes all of it.
 #include <algorithm>
+#include <array>
 #include <cmath>
+#include <unordered_set>
 
-#include "server/commands/fields.hpp"
 #include "server/commands/numbers.hpp"
 #include "server/commands/scan_options.hpp"
 #include "server/commands/table.hpp"
@@ -10,36 +11,35 @@
 namespace geolru::server {
 namespace {
 
-Fields fields_of(Call& call) { return Fields{call.draft().value(Type::hash).value_or("")}; }
-
 /// Returns the content of the field that the command names first.
-std::optional<std::string_view> named_field(Call& call) {
-  return Fields::look_up(call.draft().value(Type::hash).value_or(""), call.arguments[2]);
-}
+std::optional<std::string_view> named_field(Call& call) { return call.draft().field(call.arguments[2]); }
 
-void store_fields(Call& call, const Fields& fields) {
-  std::string encoded = fields.encode();
-  if (call.draft().exists())
-    call.server.hash_rewrites.add(call.server.keyspace, call.keys[0], encoded.size(), call.server.now);
-  encoded.empty() ? call.draft().erase(true) : call.draft().amend(Type::hash, std::move(encoded));
+void count_rewrite(Call& call) {
+  call.server.hash_rewrites.add(call.server.keyspace, call.keys[0], call.draft().size(), call.server.now);
 }
 
 void count_read(Call& call) { call.drafts.count_read(call.draft().exists()); }
 
-Fields read_fields(Call& call) {
-  Fields fields = fields_of(call);
+const Fields& read_fields(Call& call) {
+  const Fields& fields = call.draft().fields();
   count_read(call);
   return fields;
 }
 
+std::size_t store_fields(Call& call, Arguments pairs) {
+  const bool existed = call.draft().exists();
+  const std::size_t added = call.draft().set_fields(pairs);
+  if (existed) count_rewrite(call);
+  return added;
+}
+
 std::size_t set_fields(Call& call) {
   if (call.arguments.size() % 2 != 0) throw CommandError{wrong_arity(call.command)};
-  Fields fields = fields_of(call);
-  std::size_t added = 0;
-  for (std::size_t i = 2; i < call.arguments.size(); i += 2)
-    added += !fields.set(call.arguments[i], call.arguments[i + 1]);
-  store_fields(call, fields);
-  return added;
+  return store_fields(call, call.arguments.subspan(2));
+}
+
+void set_named_field(Call& call, std::string_view content) {
+  store_fields(call, std::array{call.arguments[2], content});
 }
 
 void hmset(Call& call) {
@@ -54,22 +54,17 @@ void hsetnx(Call& call) {
 }
 
 void hdel(Call& call) {
-  Fields fields = fields_of(call);
-  std::size_t erased = 0;
-  for (const std::string_view name : call.arguments.subspan(2)) erased += fields.set(name, std::nullopt);
-  if (erased != 0) store_fields(call, fields);
+  const std::size_t erased = call.draft().erase_fields(call.arguments.subspan(2));
+  if (erased != 0) count_rewrite(call);
   call.reply.integer(erased);
 }
 
 void hincrby(Call& call) {
   require_conditional_writes(call);
   const std::int64_t amount = call.integer(3);
-  Fields fields = fields_of(call);
-  const std::string_view old = fields.get(call.arguments[2]).value_or("0");
+  const std::string_view old = call.draft().fields().get(call.arguments[2]).value_or("0");
   const std::int64_t sum = checked_sum(checked_integer(old, "ERR hash value is not an integer"), amount);
-  const std::string text = std::to_string(sum);
-  fields.set(call.arguments[2], text);
-  store_fields(call, fields);
+  set_named_field(call, std::to_string(sum));
   call.reply.integer(sum);
 }
 
@@ -77,11 +72,9 @@ void hincrbyfloat(Call& call) {
   require_conditional_writes(call);
   const long double amount = checked_float(call.arguments[3]);
   if (std::isinf(amount)) throw CommandError{"ERR value is NaN or Infinity"};
-  Fields fields = fields_of(call);
-  const std::string_view old = fields.get(call.arguments[2]).value_or("0");
+  const std::string_view old = call.draft().fields().get(call.arguments[2]).value_or("0");
   const std::string text = sum_as_text(checked_float(old, "ERR hash value is not a float"), amount);
-  fields.set(call.arguments[2], text);
-  store_fields(call, fields);
+  set_named_field(call, text);
   call.reply.bulk(text);
 }
 
@@ -92,7 +85,7 @@ void hget(Call& call) {
 }
 
 void hmget(Call& call) {
-  Fields fields = read_fields(call);
+  const Fields& fields = read_fields(call);
   call.reply.array(call.arguments.size() - 2);
   std::size_t bytes = 0;
   for (const std::string_view name : call.arguments.subspan(2)) {
@@ -106,29 +99,44 @@ void hmget(Call& call) {
 
 template <bool HasNames, bool HasContents>
 void list_fields(Call& call) {
-  const Fields fields = read_fields(call);
-  HasNames&& HasContents ? call.reply.map(fields.all().size()) : call.reply.array(fields.all().size());
-  for (const auto& [name, content] : fields.all()) {
-    if (HasNames) call.reply.bulk(name);
-    if (HasContents) call.reply.bulk(*content);
-  }
+  const Fields& fields = read_fields(call);
+  HasNames&& HasContents ? call.reply.map(fields.count()) : call.reply.array(fields.count());
+  fields.for_each([&](const Fields::Field& field) {
+    if (HasNames) call.reply.bulk(field.name);
+    if (HasContents) call.reply.bulk(field.content);
+  });
 }
 
 /// Returns all matches at once, as Redis does for a small hash.
 void hscan(Call& call) {
   static_cast<void>(parse_cursor(call.arguments[2]));
-  const Fields fields = fields_of(call);
+  const Fields& fields = call.draft().fields();
   const ScanOptions options = call.draft().exists() ? parse_scan_options(call, 3) : ScanOptions{};
   if (options.type) throw CommandError{syntax_error};
   std::vector<std::string_view> words;
-  for (const auto& [name, content] : fields.all()) {
-    if (!matches_glob(options.pattern, name)) continue;
-    words.push_back(name);
-    if (options.has_values) words.push_back(*content);
-  }
+  fields.for_each([&](const Fields::Field& field) {
+    if (!matches_glob(options.pattern, field.name)) return;
+    words.push_back(field.name);
+    if (options.has_values) words.push_back(field.content);
+  });
   call.reply.array(2);
   call.reply.bulk("0");
   call.reply.bulks(words);
+}
+
+/// Returns `count` distinct fields in random order, in time proportional to `count`.
+std::vector<Fields::Field> sample(Call& call, const Fields& fields, std::size_t count) {
+  std::vector<Fields::Field> chosen;
+  if (count > fields.count() / 4) {
+    fields.for_each([&](const Fields::Field& field) { chosen.push_back(field); });
+    std::ranges::shuffle(chosen, call.server.random);
+    chosen.resize(count);
+  }
+  for (std::unordered_set<const char*> names; chosen.size() < count;) {
+    const Fields::Field field = fields.pick(call.server.random);
+    if (names.insert(field.name.data()).second) chosen.push_back(field);
+  }
+  return chosen;
 }
 
 /// HRANDFIELD key [count [WITHVALUES]]. A negative count allows repetitions.
@@ -139,28 +147,30 @@ void hrandfield(Call& call) {
   const bool has_contents = words.size() == 4 && is_word(words[3], "withvalues");
   if (words.size() > 3 && !has_contents) throw CommandError{syntax_error};
   if (count < -repetitions_max) throw CommandError{"ERR value is out of range"};
-  std::vector<Fields::Field> fields = read_fields(call).all();
-  std::ranges::shuffle(fields, call.server.random);
-  if (words.size() == 2) return fields.empty() ? call.reply.null() : call.reply.bulk(fields[0].name);
+  const Fields& fields = read_fields(call);
+  const bool is_empty = fields.count() == 0;
+  if (words.size() == 2)
+    return is_empty ? call.reply.null() : call.reply.bulk(fields.pick(call.server.random).name);
 
   const auto wanted = static_cast<std::size_t>(std::abs(count));
-  const std::size_t size = count < 0 && !fields.empty() ? wanted : std::min(wanted, fields.size());
+  const std::size_t size = count < 0 && !is_empty ? wanted : std::min(wanted, fields.count());
+  const std::vector<Fields::Field> distinct = sample(call, fields, count < 0 ? 0 : size);
   const bool has_pairs = has_contents && call.reply.is_resp3();
   const std::size_t size_before = call.out.size();
   call.reply.array(has_contents && !has_pairs ? 2 * size : size);
   for (std::size_t i = 0; i < size; ++i) {
     if (call.out.size() - size_before > call.server.settings.max_buffer_bytes)
       throw CommandError{"ERR the reply would exceed max_buffer_bytes; ask for fewer fields at a time"};
-    const Fields::Field& field = fields[count < 0 ? call.server.random() % fields.size() : i];
+    const Fields::Field field = count < 0 ? fields.pick(call.server.random) : distinct[i];
     if (has_pairs) call.reply.array(2);
     call.reply.bulk(field.name);
-    if (has_contents) call.reply.bulk(*field.content);
+    if (has_contents) call.reply.bulk(field.content);
   }
 }
 
 void hexists(Call& call) { call.reply.integer(named_field(call).has_value()); }
 void hstrlen(Call& call) { call.reply.integer(named_field(call).value_or("").size()); }
-void hlen(Call& call) { call.reply.integer(fields_of(call).all().size()); }
+void hlen(Call& call) { call.reply.integer(call.draft().fields().count()); }
 void hset(Call& call) { call.reply.integer(set_fields(call)); }
 
 }  // namespace

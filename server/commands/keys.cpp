@@ -162,8 +162,9 @@ void memory_usage(Call& call) {
   const Arguments words = call.arguments;
   if (words.size() != 3 && (words.size() != 5 || !is_word(words[3], "samples") || call.integer(4) < 0))
     throw CommandError{syntax_error};
-  const std::optional<std::string_view> value = call.draft().value(call.draft().type());
-  value ? call.reply.integer(call.keys[0].size() + value->size() + entry_overhead_bytes) : call.reply.null();
+  const Draft& draft = call.draft();
+  draft.exists() ? call.reply.integer(call.keys[0].size() + draft.size() + entry_overhead_bytes)
+                 : call.reply.null();
 }
 
 void flush(Call& call, std::string_view name, std::optional<unsigned> database) {

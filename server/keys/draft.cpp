@@ -25,15 +25,53 @@ Ms ExpiryRules::ttl_of(Lifetime lifetime) const {
 void Draft::pretend(const Expired& state) {
   is_pretended_ = true;
   type_ = state.type;
-  value_ = state.value;
-  *total_bytes_ += value_.size();
+  store(state.value);
   pretended_expiry_ = state.at;
 }
 
 std::optional<std::string_view> Draft::value(Type wanted) const {
   if (!exists()) return std::nullopt;
   if (type_ != wanted) throw CommandError{wrong_type};
-  return seen_ && (change_ == Change::none || change_ == Change::lifetime) ? seen_->value.view() : value_;
+  if (has_seen_value()) return seen_->value.view();
+  if (are_fields_newer_) value_ = fields_->encode();
+  are_fields_newer_ = false;
+  return value_;
+}
+
+std::size_t Draft::size() const {
+  if (!exists()) return 0;
+  return has_seen_value() ? seen_->value.size() : own_bytes();
+}
+
+const Fields& Draft::fields() {
+  if (fields_) return *fields_;
+  const std::optional<std::string_view> encoded = value(Type::hash);
+  fields_ = encoded && has_seen_value() ? std::make_shared<Fields>(seen_->value)
+                                        : std::make_shared<Fields>(std::string{encoded.value_or("")});
+  return *fields_;
+}
+
+std::optional<std::string_view> Draft::field(std::string_view name) {
+  // Decoding and indexing a hash costs about as much as this many scans of its encoding.
+  constexpr std::uint8_t scans_max = 16;
+  if (fields_) return fields_->get(name);
+  const std::string_view encoded = value(Type::hash).value_or("");
+  if (scans_ < scans_max) {
+    ++scans_;
+    return Fields::look_up(encoded, name);
+  }
+  try {
+    return fields().get(name);
+  } catch (const CommandError&) {
+    scans_ = 0;
+    return Fields::look_up(encoded, name);  // A malformed hash may be intact up to this field.
+  }
+}
+
+void Draft::drop_cached_fields() {
+  if (!caches_fields()) return;
+  fields_.reset();
+  scans_ = 0;
 }
 
 std::optional<Expiry> Draft::expiry() const {
@@ -49,6 +87,19 @@ std::optional<Expiry> Draft::expiry() const {
 void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags) {
   if (lifetime.is_over()) return erase();
   check_size("value", value.size(), value_bytes_max);
+  store(std::move(value));
+  mark_replaced(type, lifetime, std::move(tags));
+}
+
+void Draft::store(std::string value) {
+  *total_bytes_ += value.size() - own_bytes();
+  value_.swap(value);
+  fields_.reset();
+  are_fields_newer_ = false;
+  scans_ = 0;
+}
+
+void Draft::mark_replaced(Type type, Lifetime lifetime, std::vector<std::string> tags) {
   const bool is_kept = lifetime.kind == Lifetime::Kind::kept;
   if (!is_kept || !exists()) {
     lifetime_ = is_kept ? Lifetime{} : lifetime;
@@ -58,16 +109,61 @@ void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector
   }
   change_ = Change::replaced;
   type_ = type;
-  *total_bytes_ += value.size() - value_.size();
-  value_.swap(value);
+}
+
+void Draft::mark_amended(Type type) {
+  const bool derives_from_seen = exists() && change_ != Change::replaced;
+  const bool is_absent = !seen_ && change_ == Change::none;
+  mark_replaced(type, {Lifetime::Kind::kept}, {});
+  if (is_absent) amends_absent_ = true;
+  if (derives_from_seen) change_ = Change::amended;
 }
 
 void Draft::amend(Type type, std::string value) {
-  const bool derives_from_seen = exists() && change_ != Change::replaced;
-  const bool is_absent = !seen_ && change_ == Change::none;
-  replace(type, std::move(value), {Lifetime::Kind::kept});
-  if (is_absent) amends_absent_ = true;
-  if (derives_from_seen) change_ = Change::amended;
+  check_size("value", value.size(), value_bytes_max);
+  store(std::move(value));
+  mark_amended(type);
+}
+
+void Draft::write_at(std::size_t offset, std::string_view part) {
+  const std::string_view old = value(Type::string).value_or("");
+  const std::size_t new_size = std::max(old.size(), offset + part.size());
+  check_size("value", new_size, value_bytes_max);
+  if (!exists() || has_seen_value()) {
+    std::string copy;
+    copy.reserve(new_size);
+    copy.append(old);
+    store(std::move(copy));
+  }
+  const std::size_t old_size = value_.size();
+  value_.resize(new_size);
+  *total_bytes_ += new_size - old_size;
+  part.copy(value_.data() + offset, part.size());
+  mark_amended(Type::string);
+}
+
+/// Applies `edit`, which must change the fields or else throw, and returns its result.
+template <typename Edit>
+std::size_t Draft::edit_fields(Edit edit) {
+  const Fields& old = fields();
+  if (fields_.use_count() > 1) fields_ = std::make_shared<Fields>(old);
+  const std::size_t bytes_before = own_bytes();
+  const std::size_t result = edit(*fields_);
+  are_fields_newer_ = true;
+  std::string{}.swap(value_);
+  *total_bytes_ += own_bytes() - bytes_before;
+  fields_->count() == 0 ? erase(true) : mark_amended(Type::hash);
+  return result;
+}
+
+std::size_t Draft::set_fields(std::span<const std::string_view> pairs) {
+  return edit_fields([&](Fields& edited) { return edited.set(pairs, value_bytes_max); });
+}
+
+std::size_t Draft::erase_fields(std::span<const std::string_view> names) {
+  const Fields& old = fields();
+  if (std::ranges::none_of(names, [&](std::string_view name) { return old.get(name).has_value(); })) return 0;
+  return edit_fields([&](Fields& edited) { return edited.erase(names); });
 }
 
 void Draft::add(std::int64_t amount, std::int64_t sum) {
@@ -86,8 +182,7 @@ void Draft::erase(bool is_save) {
   is_save_ = is_save;
   change_ = Change::erased;
   type_ = Type::none;
-  *total_bytes_ -= value_.size();
-  std::string{}.swap(value_);
+  store({});
 }
 
 }  // namespace geolru::server

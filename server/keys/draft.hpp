@@ -6,13 +6,17 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include <geolru/entry.hpp>
+
+#include "server/keys/fields.hpp"
 
 namespace geolru::server {
 
@@ -77,6 +81,9 @@ struct Expired {
 
 /// One key. A command reads and edits drafts only, and the Keyspace then commits the net change. So a command
 /// that fails writes nothing, and one whose key has changed meanwhile can run again.
+///
+/// The commands of a step, a script or a batch share a draft, so an edit must not cost as much as the whole value.
+/// A string is therefore copied once and then edited in place, and a hash stays decoded until `value` is called.
 class Draft {
  public:
   enum class Change : std::uint8_t {
@@ -93,7 +100,7 @@ class Draft {
   /// Goes on from the changes of another command.
   Draft(const Draft& other, std::size_t& total_bytes) : Draft{other} {
     total_bytes_ = &total_bytes;
-    total_bytes += value_.size();
+    total_bytes += own_bytes();
   }
   /// Makes the draft of an absent key look as if the key were still there. Such a draft commits no change.
   void pretend(const Expired& state);
@@ -107,6 +114,16 @@ class Draft {
   [[nodiscard]] bool exists() const { return type_ != Type::none; }
   /// Throws WRONGTYPE if the key has another type. The view is valid until the next change.
   [[nodiscard]] std::optional<std::string_view> value(Type wanted) const;
+  /// Returns the size of `value`, without encoding a hash. It is 0 for an absent key.
+  [[nodiscard]] std::size_t size() const;
+  // These two throw WRONGTYPE for a string, and take an absent key for an empty hash. The results are valid until
+  // the next change.
+  [[nodiscard]] const Fields& fields();
+  [[nodiscard]] std::optional<std::string_view> field(std::string_view name);
+  /// Returns whether the draft holds a decoded hash that only speeds up reads.
+  [[nodiscard]] bool caches_fields() const { return fields_ && !are_fields_newer_; }
+  /// Frees the decoded hash if `caches_fields`.
+  void drop_cached_fields();
   [[nodiscard]] std::optional<Expiry> expiry() const;
   /// Whether the key has a tag, other than that of its database, whose name this node does not know.
   [[nodiscard]] bool has_unnamed_tags(bool has_database_tag) const {
@@ -118,6 +135,12 @@ class Draft {
   void mark_as_add() { is_add_ = true; }
   /// Changes the value, and keeps the expiry and tags. Creates a missing key.
   void amend(Type type, std::string value);
+  /// Like `amend`, for a part of a string. Fills any gap before `offset` with zeros.
+  void write_at(std::size_t offset, std::string_view part);
+  /// Like `amend`, for alternating names and contents of fields. Returns how many fields are new.
+  std::size_t set_fields(std::span<const std::string_view> pairs);
+  /// Returns how many of the fields existed. Erasing the last field erases the key, as a save.
+  std::size_t erase_fields(std::span<const std::string_view> names);
   /// Like `amend` of a string, for a `sum` that is the old value plus `amount`.
   void add(std::int64_t amount, std::int64_t sum);
   /// The key must exist.
@@ -141,7 +164,7 @@ class Draft {
 
   [[nodiscard]] Change change() const { return is_pretended_ ? Change::none : change_; }
   [[nodiscard]] bool keeps_tags() const { return !has_new_tags_; }
-  [[nodiscard]] bool is_large() const { return value_.size() > small_bytes_max; }
+  [[nodiscard]] bool is_large() const { return own_bytes() > small_bytes_max; }
   [[nodiscard]] bool is_add() const { return is_add_ && exists(); }
   [[nodiscard]] bool is_save() const { return is_save_ && change() == Change::erased; }
   /// Returns whether the change is valid only if the key still has the entry that the command read
@@ -156,12 +179,28 @@ class Draft {
   [[nodiscard]] const std::vector<std::string>& tags() const { return tags_; }
 
  private:
+  [[nodiscard]] bool has_seen_value() const {
+    return seen_ && (change_ == Change::none || change_ == Change::lifetime);
+  }
+  /// Returns the size of the new value, which `total_bytes_` includes.
+  [[nodiscard]] std::size_t own_bytes() const {
+    return are_fields_newer_ ? fields_->encoded_bytes() : value_.size();
+  }
+  void store(std::string value);
+  template <typename Edit>
+  std::size_t edit_fields(Edit edit);
+  void mark_replaced(Type type, Lifetime lifetime, std::vector<std::string> tags);
+  void mark_amended(Type type);
+
   std::optional<FetchedEntry> seen_;
   ExpiryRules rules_;
   std::size_t* total_bytes_;
   Change change_ = Change::none;
   Type type_ = !seen_ ? Type::none : seen_->is_hash ? Type::hash : Type::string;
-  std::string value_;  // Used if there is no `seen_`, or the change is neither `none` nor `lifetime`.
+  mutable bool are_fields_newer_ = false;  // `fields_` has changes that are not yet encoded in `value_`.
+  std::uint8_t scans_ = 0;                 // The number of searches for a field in the encoded hash.
+  mutable std::string value_;              // Used unless `has_seen_value`.
+  std::shared_ptr<Fields> fields_;  // The decoded hash, or null. Copies of the draft share it until an edit.
   Lifetime lifetime_{Lifetime::Kind::kept};
   std::vector<std::string> tags_;
   bool has_new_tags_ = false;   // `tags_` replaces the tags of `seen_`.

@@ -2,6 +2,7 @@
 // draft). Use it only on the event loop's thread.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -48,7 +49,7 @@ class Drafts {
   }
   /// Adds a draft that starts from the entry `seen`, without looking the key up.
   Draft& insert(std::string_view key, std::optional<FetchedEntry>&& seen) {
-    bytes_ += 2 * (sizeof(Draft) + key.size());
+    bytes_ += 2 * (draft_bytes + key.size());
     return drafts_.try_emplace(std::string{key}, std::move(seen), rules_, bytes_).first->second;
   }
   /// Adds a draft that goes on from the uncommitted changes of other commands.
@@ -57,11 +58,18 @@ class Drafts {
   }
 
   [[nodiscard]] DraftsByKey& all() { return drafts_; }
-  /// Records the first key that a script has changed. Called for each key after each command of the script.
+  /// Called for each key after each command of a script. Records the first key that the script has changed, and
+  /// limits the hashes that stay decoded for reads, because `bytes` does not count them.
   void note_use(std::string_view key) {
-    const auto found = first_written_ ? drafts_.end() : drafts_.find(key);
-    if (found != drafts_.end() && found->second.change() != Draft::Change::none)
-      first_written_ = found->first;
+    const auto found = drafts_.find(key);
+    if (found == drafts_.end()) return;
+    Draft& draft = found->second;
+    if (!first_written_ && draft.change() != Draft::Change::none) first_written_ = found->first;
+    if (!draft.caches_fields() || std::ranges::find(decoded_, &draft) != decoded_.end()) return;
+    decoded_.push_back(&draft);
+    if (decoded_.size() <= decoded_max) return;
+    decoded_.front()->drop_cached_fields();
+    decoded_.erase(decoded_.begin());
   }
   [[nodiscard]] std::optional<std::string_view> first_written() const { return first_written_; }
 
@@ -76,6 +84,10 @@ class Drafts {
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
  private:
+  /// About the size of a draft. It is fixed, so that the same scripts fit `max_script_bytes` in every release.
+  static constexpr std::size_t draft_bytes = 368;
+  static constexpr std::size_t decoded_max = 16;
+
   EntrySource& source_;
   ExpiryRules rules_;
   const SeenKeys* seen_;
@@ -83,6 +95,7 @@ class Drafts {
   ReadCounts reads_;
   DraftsByKey drafts_;
   std::optional<std::string_view> first_written_;
+  std::vector<Draft*> decoded_;  // The drafts that may cache fields, oldest first.
   std::vector<std::string> unfetched_;
 };
 

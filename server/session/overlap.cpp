@@ -30,11 +30,13 @@ bool Overlap::has_room_for(const Command& command, std::string_view key) const {
   if (items_.empty()) return true;
   // GETDEL always runs alone. Clients use it to release locks, so it must keep its place in the order.
   if (command.name == "getdel" || items_.front().command->name == "getdel") return false;
-  if (items_.size() == overlapped_commands_max || bytes_ > overlapped_bytes_max) return false;
+  // A further command on a key needs no further copy of its value, while a new round would send all of it again.
+  const auto lane = lanes_.find(key);
+  const std::size_t own_bytes = lane != lanes_.end() ? lane->second.value_bytes : 0;
+  if (items_.size() == overlapped_commands_max || bytes_ - own_bytes > overlapped_bytes_max) return false;
   if (has_guessed_ && lanes_.size() >= keys_per_round(node_)) return false;
   // If the key's value has not arrived, its size is unknown. Repeated GETEX replies could then be huge.
-  const auto lane = command.name == "getex" ? lanes_.find(key) : lanes_.end();
-  return lane == lanes_.end() || lane->second.draft->seen();
+  return command.name != "getex" || lane == lanes_.end() || lane->second.draft->seen();
 }
 
 void Overlap::add(const Command& command, Arguments arguments, std::string_view key,
@@ -44,7 +46,6 @@ void Overlap::add(const Command& command, Arguments arguments, std::string_view 
   if (is_new) {
     lane.is_fetched = fetches_.has_result(key);
     see(entry, lane.is_fetched ? fetches_.entry(key) : node_.cache.peek(key));
-    if (lane.draft->seen()) bytes_ += lane.draft->seen()->value.size();
     has_guessed_ = has_guessed_ || (!lane.draft->seen() && !lane.is_fetched &&
                                     node_.cache.presence(key) != KeyPresence::absent);
   }
@@ -53,7 +54,9 @@ void Overlap::add(const Command& command, Arguments arguments, std::string_view 
   Item& item = items_.emplace_back(Item{&command, {arguments.begin(), arguments.end()}});
   lane.items.push_back(items_.size() - 1);
   run(entry, item);
-  bytes_ += item.reply.size() + lane.drafts->bytes() / lane.items.size();
+  bytes_ -= lane.value_bytes;
+  lane.value_bytes = lane.drafts->bytes() + (lane.draft->seen() ? lane.draft->seen()->value.size() : 0);
+  bytes_ += lane.value_bytes + item.reply.size();
   for (const std::string_view argument : arguments) bytes_ += argument.size();
 }
 

@@ -55,6 +55,7 @@ class Overlap {
     std::vector<std::size_t> items;
     std::optional<Drafts> drafts;
     Draft* draft = nullptr;
+    std::size_t value_bytes = 0;  // The part of `bytes_` for the old value and the draft.
     bool is_unconditional = true;
     // The net change of an unconditional lane.
     std::optional<std::int64_t> added = std::nullopt;
