@@ -77,7 +77,7 @@ std::vector<Command> edit_commands() {
       counting("decr", 2, [](Call& call) { add(call, -1); }),
       counting("incrby", 3, [](Call& call) { add(call, call.integer(2)); }),
       counting("decrby", 3, decrby),
-      rewriting("incrbyfloat", 3, incrbyfloat),
+      rewriting("incrbyfloat", 3, incrbyfloat, Command::returns_float),
   };
 }
 

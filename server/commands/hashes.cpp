@@ -192,7 +192,7 @@ std::vector<Command> hash_commands() {
       rewriting("hsetnx", 4, hsetnx),
       changing("hdel", -3, hdel),
       rewriting("hincrby", 4, hincrby),
-      rewriting("hincrbyfloat", 4, hincrbyfloat),
+      rewriting("hincrbyfloat", 4, hincrbyfloat, Command::returns_float),
   };
 }
 

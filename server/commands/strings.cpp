@@ -238,9 +238,9 @@ std::vector<Command> string_commands() {
   return {
       reading("get", 2, get),
       {"mget", -2, mget, Command::reads | Command::reads_strings, many_keys, Need::read},
-      changing("getex", -2, getex),
-      changing("getdel", 2, getdel),
-      rewriting("getset", 3, getset),
+      changing("getex", -2, getex, Command::returns_value),
+      changing("getdel", 2, getdel, Command::returns_value),
+      rewriting("getset", 3, getset, Command::returns_value),
       rewriting("setnx", 3, msetnx),
       {"set", -3, set, Command::writes | Command::has_set_options, one_key, Need::rewrite},
       {"geolru.set", -3, set_with_tags, Command::writes | Command::has_set_options, one_key, Need::rewrite},

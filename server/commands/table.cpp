@@ -39,6 +39,16 @@ bool has_subcommands(std::string_view name) {
          (is_word(name, "sentinel") && find_command(name) != nullptr);
 }
 
+/// Returns whether a command that `has_set_options` is given one of these options.
+bool has_set_option(Arguments arguments, std::initializer_list<std::string_view> options) {
+  for (const std::string_view word : arguments.subspan(3)) {
+    if (is_word(word, "tags")) break;
+    if (std::ranges::any_of(options, [&](std::string_view option) { return is_word(word, option); }))
+      return true;
+  }
+  return false;
+}
+
 std::vector<Command> with_groups(std::vector<Command> commands,
                                  std::initializer_list<std::vector<Command>> groups) {
   for (const auto& group : groups) commands.insert(commands.end(), group.begin(), group.end());
@@ -67,21 +77,18 @@ bool may_store(const Command& command) {
 }
 
 bool may_create(const Command& command, Arguments arguments) {
-  for (const auto word : command.has(Command::has_set_options) ? arguments.subspan(3) : Arguments{}) {
-    if (is_word(word, "tags")) break;
-    if (is_word(word, "xx")) return false;
-  }
+  if (command.has(Command::has_set_options) && has_set_option(arguments, {"xx"})) return false;
   return may_store(command) && !command.has(Command::needs_value);
 }
 
 Need Command::need_of(Arguments arguments) const {
-  if (!has(has_set_options)) return need;
-  for (const std::string_view word : arguments.subspan(3)) {
-    if (is_word(word, "tags")) break;
-    if (is_word(word, "nx") || is_word(word, "xx") || is_word(word, "get") || is_word(word, "keepttl"))
-      return need;
-  }
-  return Need::nothing;
+  return !has(has_set_options) || has_set_option(arguments, {"nx", "xx", "get", "keepttl"}) ? need
+                                                                                            : Need::nothing;
+}
+
+bool Command::may_return_value(Arguments arguments) const {
+  return has(reads) || has(returns_value) || has(runs_script) ||
+         (has(has_set_options) && has_set_option(arguments, {"get"}));
 }
 
 std::int64_t Call::integer(std::size_t index) const { return checked_integer(arguments[index]); }

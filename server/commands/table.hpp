@@ -65,6 +65,8 @@ struct Command {
     takes_first_key = 1024,  ///< Has several keys, but the decider of the first must agree to its change.
     adds_other_key = 2048,   ///< The same for the key that gets the value of the first.
     needs_value = 4096,      ///< Does nothing to an absent key.
+    returns_value = 8192,    ///< Writes, and always replies with the key's value.
+    returns_float = 16384,   ///< Replies with a number that may have thousands of digits.
   };
 
   std::string_view name;  ///< In lower case. A subcommand is named like "client|id".
@@ -76,6 +78,8 @@ struct Command {
 
   [[nodiscard]] bool has(Flag flag) const { return (flags & flag) != 0; }
   [[nodiscard]] Need need_of(Arguments arguments) const;
+  /// Returns whether the reply may be as large as the key's value.
+  [[nodiscard]] bool may_return_value(Arguments arguments) const;
   [[nodiscard]] bool accepts(std::size_t count) const {
     return arity < 0 ? count >= static_cast<std::size_t>(-arity) : count == static_cast<std::size_t>(arity);
   }
@@ -90,11 +94,13 @@ struct Command {
 [[nodiscard]] constexpr Command reading(std::string_view name, int arity, void (*handler)(Call&)) {
   return {name, arity, handler, Command::reads, one_key, Need::read};
 }
-[[nodiscard]] constexpr Command rewriting(std::string_view name, int arity, void (*handler)(Call&)) {
-  return {name, arity, handler, Command::writes, one_key, Need::rewrite};
+[[nodiscard]] constexpr Command rewriting(std::string_view name, int arity, void (*handler)(Call&),
+                                          unsigned flags = 0) {
+  return {name, arity, handler, Command::writes | flags, one_key, Need::rewrite};
 }
-[[nodiscard]] constexpr Command changing(std::string_view name, int arity, void (*handler)(Call&)) {
-  return {name, arity, handler, Command::writes | Command::needs_value, one_key, Need::rewrite};
+[[nodiscard]] constexpr Command changing(std::string_view name, int arity, void (*handler)(Call&),
+                                         unsigned flags = 0) {
+  return rewriting(name, arity, handler, Command::needs_value | flags);
 }
 
 // The groups of commands, each in the source of its name.

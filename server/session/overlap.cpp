@@ -26,7 +26,7 @@ bool Overlap::takes(const Command& command, Arguments arguments) {
   return command.keys.last == 1 && command.need_of(arguments) == Need::rewrite;
 }
 
-bool Overlap::has_room_for(const Command& command, std::string_view key) const {
+bool Overlap::has_room_for(const Command& command, Arguments arguments, std::string_view key) const {
   if (items_.empty()) return true;
   // GETDEL always runs alone. Clients use it to release locks, so it must keep its place in the order.
   if (command.name == "getdel" || items_.front().command->name == "getdel") return false;
@@ -35,8 +35,9 @@ bool Overlap::has_room_for(const Command& command, std::string_view key) const {
   const std::size_t own_bytes = lane != lanes_.end() ? lane->second.value_bytes : 0;
   if (items_.size() == overlapped_commands_max || bytes_ - own_bytes > overlapped_bytes_max) return false;
   if (has_guessed_ && lanes_.size() >= keys_per_round(node_)) return false;
-  // If the key's value has not arrived, its size is unknown. Repeated GETEX replies could then be huge.
-  return command.name != "getex" || lane == lanes_.end() || lane->second.draft->seen();
+  // If the key's value has not arrived, its size is unknown. Replies that repeat the value could then be huge.
+  return lane == lanes_.end() || !lane->second.returns_value || lane->second.draft->seen() ||
+         !command.may_return_value(arguments);
 }
 
 void Overlap::add(const Command& command, Arguments arguments, std::string_view key,
@@ -51,6 +52,7 @@ void Overlap::add(const Command& command, Arguments arguments, std::string_view 
   }
   lane.is_unconditional = lane.is_unconditional && may_be_unconditional;
   lane.has_reads = lane.has_reads || command.has(Command::reads);
+  lane.returns_value = lane.returns_value || command.may_return_value(arguments);
   Item& item = items_.emplace_back(Item{&command, {arguments.begin(), arguments.end()}});
   lane.items.push_back(items_.size() - 1);
   run(entry, item);

@@ -32,7 +32,7 @@ class Overlap {
 
   [[nodiscard]] static bool takes(const Command& command, Arguments arguments);
   /// Returns false if the command must wait until the earlier commands have finished.
-  [[nodiscard]] bool has_room_for(const Command& command, std::string_view key) const;
+  [[nodiscard]] bool has_room_for(const Command& command, Arguments arguments, std::string_view key) const;
   /// Runs a command on its key's draft. `may_be_unconditional` must be false if the command changes what an
   /// earlier command of the lane has read.
   void add(const Command& command, Arguments arguments, std::string_view key, bool may_be_unconditional);
@@ -60,7 +60,8 @@ class Overlap {
     // The net change of an unconditional lane.
     std::optional<std::int64_t> added = std::nullopt;
     Lifetime lifetime{Lifetime::Kind::kept};
-    bool is_fetched = false, has_succeeded = false, is_shared = false, has_reads = false;
+    bool is_fetched = false, has_succeeded = false, is_shared = false, has_reads = false,
+         returns_value = false;
     std::uint64_t turn = 0;
     unsigned conflicts = 0;
   };

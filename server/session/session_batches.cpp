@@ -118,7 +118,9 @@ bool Session::may_overlap(const Command& command, std::string_view key, std::siz
   if (client.seen.is_ending(key) || client.seen.hidden().contains(key) || is_saved_later(key, end) ||
       (command.has(Command::reads) && (client.tracks_reads() || node_.withholds)))
     return false;
-  if (prefers_batch(command, key, end) || !overlap_.has_room_for(command, key)) return false;
+  if (prefers_batch(command, key, end) ||
+      !overlap_.has_room_for(command, node_.workspace.request.arguments, key))
+    return false;
   constexpr auto access = KeyLocks::Access::proposal;
   return begin == 0 ? !holds_back(key, access) : node_.locks.allows(client.id, key, access);
 }

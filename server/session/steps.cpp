@@ -6,8 +6,8 @@
 namespace geolru::server {
 
 void Step::add(const Command& command, Arguments arguments) {
-  // Overlap holds all replies at once, and each may be as large as a value.
-  constexpr std::size_t overlapped_reads_max = 2;
+  // Overlap holds all replies at once, whereas `Steps::run` can end a step early. A float takes up to 5 KiB.
+  constexpr std::size_t overlapped_values_max = 2, overlapped_floats_max = 16;
   const Need need = command.need_of(arguments);
   const bool only_reads = command.has(Command::reads);
   const bool is_expire = as_plain_expire(arguments).has_value();
@@ -23,8 +23,10 @@ void Step::add(const Command& command, Arguments arguments) {
                                           (command.has(Command::increments) && reads == 0));
   reads += only_reads || command.name == "getex";
   reads_expiry = reads_expiry || command.name.ends_with("ttl") || command.name.ends_with("expiretime");
-  fits_overlap =
-      fits_overlap && command.keys.first == 1 && need > Need::presence && reads <= overlapped_reads_max;
+  values += command.may_return_value(arguments);
+  floats += command.has(Command::returns_float);
+  fits_overlap = fits_overlap && command.keys.first == 1 && need > Need::presence &&
+                 values <= overlapped_values_max && floats <= overlapped_floats_max;
   ends_with_erase = is_erase(command);
 }
 

@@ -1,4 +1,5 @@
 """Many commands on one key share one copy of its value, and their replies do not pile up."""
+import itertools
 import pathlib
 import random
 
@@ -6,6 +7,7 @@ import pytest
 
 from harness import Error
 from test_differential import redis  # noqa: F401
+from test_fetches import Cluster
 from test_key_rules import transaction
 
 PAGE = 4096
@@ -28,7 +30,7 @@ def in_pipeline(client, *commands):
 
 
 def start_measurable(world, *flags):
-    """Starts a server that maps each large allocation anew, so that its page faults count the copied bytes."""
+    """Starts a server that maps each large allocation anew, so that page faults count the copied bytes."""
     if world.build.name.endswith("san"):
         pytest.skip("a sanitizer has an allocator of its own")
     return world.start(*flags, environment={"MALLOC_MMAP_THRESHOLD_": "65536"})
@@ -46,16 +48,17 @@ def peak_bytes(server):
 HASH = ["HSET", "k", *(word for number in range(30_000) for word in (f"field:{number}", 1))]
 STRING = ["SET", "k", "v" * 600_000]
 EDITS = {
-    "hash": (HASH, lambda n: [["HSET", "k", f"new:{n}", 1], ["HDEL", "k", f"field:{n}"], ["HSETNX", "k", n, 1],
-                              ["HINCRBY", "k", n, 9], ["HINCRBYFLOAT", "k", n, 0.5], ["HMSET", "k", n, ""]]),
+    "hash": (HASH, lambda n: [["HSET", "k", f"new:{n}", 1], ["HDEL", "k", f"field:{n}"],
+                              ["HSETNX", "k", n, 1], ["HINCRBY", "k", n, 9], ["HINCRBYFLOAT", "k", n, 0.5],
+                              ["HMSET", "k", n, ""]]),
     "string": (STRING, lambda n: [["APPEND", "k", n], ["SETRANGE", "k", n, "w"]] * 3),
     "reads": (HASH, lambda n: [["HSET", "k", n, 1], ["HGET", "k", n], ["HMGET", "k", n], ["HLEN", "k"],
                                ["HRANDFIELD", "k", 2], ["MEMORY", "USAGE", "k"]]),
 }
 
 
-@pytest.mark.parametrize("kind, run", [(kind, run) for kind in EDITS for run in (transaction, in_script, in_pipeline)
-                                       if (kind, run) != ("reads", in_pipeline)])
+@pytest.mark.parametrize("kind, run", [*itertools.product(EDITS, [transaction, in_script]),
+                                       ("hash", in_pipeline), ("string", in_pipeline)])
 def test_commands_on_one_key_do_not_each_copy_its_value(world, kind, run):
     server = start_measurable(world, "--script-timeout", "1m")
     client = server.connect()
@@ -107,3 +110,37 @@ def test_an_edit_beyond_the_size_limit_changes_nothing(client):
     replies = transaction(client, ["SETRANGE", "s", VALUE_BYTES_MAX - 2, "v"], ["APPEND", "s", "vv"],
                           ["APPEND", "s", "v"])
     assert replies == [VALUE_BYTES_MAX - 1, refusal, VALUE_BYTES_MAX]
+
+
+LARGE = "v" * 100_000
+LONG_NUMBER = "1e4000"
+
+
+@pytest.mark.parametrize("create, words, count", [
+    (["SET", LARGE], ["SET", "v", "NX", "GET"], 100), (["SET", LARGE], ["GEOLRU.SET", "v", "get", "NX"], 100),
+    (["SET", LARGE], ["GETEX"], 100), (["SET", LONG_NUMBER], ["INCRBYFLOAT", 0], 800),
+    (["HSET", "f", LONG_NUMBER], ["HINCRBYFLOAT", "f", 0], 800)], ids=lambda each: str(each)[:20])
+def test_a_step_does_not_hold_all_its_replies(world, create, words, count):
+    server = start_measurable(world, "--max-buffer-bytes", "256KiB")
+    client = server.connect()
+    client(create[0], "k", *create[1:])
+    command = [words[0], "k", *words[1:]]
+    expected, before = client(*command), peak_bytes(server)
+    assert transaction(client, *[command] * count) == [expected] * count
+    assert peak_bytes(server) - before < 4 << 20
+
+
+@pytest.mark.parametrize("words", [["GETSET", "k", ""], ["GETDEL", "k"], ["SET", "k", "", "XX", "GET"]])
+def test_a_step_does_not_hold_all_the_values_that_it_replaces(world, words):
+    server = start_measurable(world, "--max-buffer-bytes", "256KiB")
+    client = server.connect()
+    before = peak_bytes(server)
+    replies = transaction(client, *[["SETRANGE", "k", 99_999, "v"], words] * 100)
+    assert [len(each) for each in replies[1::2]] == [100_000] * 100
+    assert peak_bytes(server) - before < 4 << 20
+
+
+def test_a_pipeline_does_not_repeat_a_value_of_unknown_size_in_one_round(world):
+    cluster = Cluster(world, "us", "--max-buffer-bytes", "2MiB")
+    key, = cluster.evicted(1, LARGE)
+    assert cluster.client.pipeline([["SET", key, "v", "NX", "GET"]] * 300) == [LARGE.encode()] * 300
