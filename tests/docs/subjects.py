@@ -40,6 +40,14 @@ def guarded_files(top):
                 yield str(path.relative_to(top))
 
 
+def calls_missing_in_c(top):
+    """The public methods of Cache that have no function of the same name in geolru.h."""
+    public = body_of((top / "lib/include/geolru/cache.hpp").read_text("utf-8"), "class GEOLRU_API Cache {")
+    methods = re.findall(r"(?m)^  (?! )[^(\n]*?\b([a-z_]+)\(", public.partition(" private:")[0])
+    functions = re.findall(r"\bgeolru_(\w+)\(", (top / "lib/include/geolru.h").read_text("utf-8"))
+    return sorted(set(methods) - set(functions))
+
+
 def wanted(top):
     """Yields (page, what it is to name, in words for the report)."""
     include = top / "lib/include/geolru"
@@ -58,6 +66,10 @@ def wanted(top):
         yield "docs/reference/options.md", field, f"Options::{field}"
     for code in re.findall(r"///   - `(\w+)`:", (include / "health.hpp").read_text("utf-8")):
         yield "docs/operations/monitoring.md", code, f"the problem {code}"
+    for metric in re.findall(r'begin_metric\("(\w+)"', (top / "lib/observe/samples.cpp").read_text("utf-8")):
+        yield "docs/reference/statistics.md", metric, f"the metric {metric}"
+    for call in calls_missing_in_c(top):
+        yield "docs/integrations/c.md", call, f"Cache::{call}, which C lacks"
     for file in guarded_files(top):
         yield "docs/internals/contributing.md", file, f"the lock in {file}"
 
