@@ -22,6 +22,7 @@ class KeyFilter {
         is_database_zero_{call.client.database == 0},
         wants_strings_{!type || is_word(*type, "string")},
         wants_hashes_{!type || is_word(*type, "hash")},
+        erased_{call.client.seen.hidden()},
         pattern_{pattern},
         prefix_{database_prefix(call.client.database).append(literal_prefix(pattern))} {
     if (pattern.size() > pattern_bytes_max)
@@ -48,7 +49,7 @@ class KeyFilter {
   [[nodiscard]] Names matches(const std::vector<Found>& found) const {
     Names names;
     for (const Found& each : found) {
-      const bool is_hidden = is_database_zero_ && is_reserved(each.key);
+      const bool is_hidden = (is_database_zero_ && is_reserved(each.key)) || erased_.contains(each.key);
       const std::string_view name = client_key(each.key);
       if (!is_hidden && (each.is_hash ? wants_hashes_ : wants_strings_) && matches_glob(pattern_, name))
         names.emplace_back(name);
@@ -60,6 +61,7 @@ class KeyFilter {
   bool is_database_zero_;
   bool wants_strings_;
   bool wants_hashes_;
+  SeenKeys::Keys erased_;  // Sessions whose erase the running transaction has put off.
   std::string pattern_;
   std::string prefix_;
 };

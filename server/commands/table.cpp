@@ -72,6 +72,8 @@ Draft& Call::draft(std::size_t index) {
 
 bool is_erase(const Command& command) { return command.name == "del" || command.name == "unlink"; }
 
+bool is_listing(const Command& command) { return command.has(Command::reads) && command.keys.first == 0; }
+
 bool may_store(const Command& command) {
   return (command.has(Command::writes) || command.has(Command::runs_script)) && !is_erase(command);
 }

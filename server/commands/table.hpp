@@ -86,6 +86,8 @@ struct Command {
 };
 
 [[nodiscard]] bool is_erase(const Command& command);
+/// Returns true for the commands that read keys without naming them, such as KEYS and DBSIZE.
+[[nodiscard]] bool is_listing(const Command& command);
 [[nodiscard]] bool may_store(const Command& command);
 /// Returns false if the command stores nothing under an absent key.
 [[nodiscard]] bool may_create(const Command& command, Arguments arguments);

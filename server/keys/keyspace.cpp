@@ -146,13 +146,6 @@ void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime
   for (const Entry& entry : entries) tracking_.on_write(entry.first, writer);
 }
 
-void Keyspace::erase_as_save(Client& writer, std::string_view key) {
-  const AtomicOptions here{.timeout = Ms{1}, .alone = true, .confirm = false};
-  if (const std::optional<FetchedEntry> held = cache_.peek(key))
-    note_write(writer,
-               cache_.swap(key, held, {.kind = EntryChange::Kind::erase, .is_save = true}, here).token, key);
-}
-
 void Keyspace::erase_tag(Client& writer, std::string_view tag) {
   note_token(writer, cache_.erase_tag(tag));
   writer.seen.forget_all();

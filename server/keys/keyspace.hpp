@@ -64,8 +64,6 @@ class Keyspace {
   /// Sets strings without reading them. `lifetime` must be neither over nor kept.
   void set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime);
 
-  /// Removes a session from this node's listings at once, without logging it out.
-  void erase_as_save(Client& writer, std::string_view key);
   void erase_tag(Client& writer, std::string_view tag);
 
   /// Empties one database, or all of them.

@@ -268,7 +268,9 @@ bool Session::may_release_lock(const Command& command, const Request& request) c
 }
 
 bool Session::run(const Command& command, const Request& request, Buffer& out) {
-  if (may_release_lock(command, request) && !replies_.confirm_all(out)) return false;
+  // A listing asks the neighbours too, which would list the keys that this client has just flushed.
+  const bool awaits_writes = is_listing(command) || may_release_lock(command, request);
+  if (awaits_writes && !replies_.confirm_all(out)) return false;
   const std::size_t size_before = out.size();
   try {
     collect_keys(command, request.arguments);
@@ -454,7 +456,6 @@ void Session::start_job(Job job) {
   if (node_.jobs.size() >= jobs_max)
     throw CommandError{"ERR " + std::to_string(jobs_max) +
                        " clients are in KEYS, SCAN, DBSIZE or RANDOMKEY; try again"};
-  for (const std::string& key : client.seen.hidden()) node_.keyspace.erase_as_save(client, key);
   auto work = [&node = node_, id = client.id, protocol = client.protocol,
                write_reply = std::move(job)](const std::stop_token& stop) {
     const auto out = std::make_shared<Buffer>();

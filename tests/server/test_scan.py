@@ -1,6 +1,9 @@
 """SCAN and KEYS in a cluster whose nodes hold only a part of the keys."""
+import time
+
 import pytest
 
+from harness import Error, encode
 from rig import eventually
 
 PAGES = {b"page:%d" % i for i in range(600)}
@@ -79,3 +82,36 @@ def test_the_last_step_may_be_repeated_but_an_older_cursor_is_refused(world):
     assert client("SCAN", first)[1] == keys
     client("SCAN", second)
     assert "invalid cursor" in client("SCAN", first)
+
+
+LISTINGS = ["KEYS", "*"], ["SCAN", 0], ["DBSIZE"], ["RANDOMKEY"]
+
+
+def test_a_listing_awaits_the_earlier_writes_of_its_client(world):
+    first, second = world.start_region(2, "--fetch-timeout", "1m")
+    observer = first.connect()
+    writes = ["FLUSHDB"], ["GEOLRU.ERASETAG", "pages"], ["SET", "page", 1], ["FLUSHALL"]
+    clients = []
+
+    def count_clients(text):
+        return observer("CLIENT", "LIST").count(text)
+    with second.frozen():
+        for write, listing in zip(writes, LISTINGS):
+            plain = [write, listing, ["CLIENT", "SETNAME", "after"]]
+            for commands in plain, [["MULTI"], *plain, ["EXEC"]]:
+                clients.append((first.connect(), len(commands)))
+                clients[-1][0].send(b"".join(encode(*words) for words in commands))
+        eventually(lambda: count_clients(b"cmd=NULL") == 0, "the writes")
+        time.sleep(0.1)
+        assert count_clients(b"name=after") == 0
+    for client, count in clients:
+        assert not any(isinstance(client.read(), Error) for _ in range(count))
+    assert count_clients(b"name=after") == len(clients)
+
+
+def test_a_listing_lacks_a_session_that_its_transaction_has_erased_and_saves_later(world):
+    client = world.start("--session-keys", "s:").connect()
+    for listing, empty in zip(LISTINGS, ([], [b"0", []], 0, None)):
+        client("SET", "s:1", "old")
+        replies = client.pipeline([["MULTI"], ["DEL", "s:1"], listing, ["SET", "s:1", "new"], ["EXEC"]])
+        assert replies[-1] == [1, empty, "OK"] and client("GET", "s:1") == b"new"
