@@ -87,7 +87,8 @@ void expire(Call& call) {
   const bool is_allowed = old && conditions.allow(*old, Ms{at}) &&
                           !(conditions.is_later && old->left > call.server.settings.cache.max_ttl);
   const std::optional<Ms> ends_at = From == Base::epoch ? std::optional{Ms{at}} : std::nullopt;
-  if (is_allowed) call.draft().set_lifetime({Lifetime::Kind::limited, std::max(Ms{at}, now) - now, ends_at});
+  const Lifetime lifetime{Lifetime::Kind::limited, std::max(Ms{at}, now) - now, ends_at};
+  if (is_allowed) call.server.keyspace.set_lifetime(call.drafts, call.keys[0], lifetime);
   call.reply.integer(is_allowed);
 }
 

@@ -105,7 +105,7 @@ void getex(Call& call) {
   const bool is_changed = draft.value(Type::string) && options.lifetime != Lifetime::Kind::standard;
   const Lifetime lifetime = is_changed ? lifetime_of(call, options) : Lifetime{};
   get(call);
-  if (is_changed) draft.set_lifetime(lifetime);
+  if (is_changed) call.server.keyspace.set_lifetime(call.drafts, call.keys[0], lifetime);
 }
 
 void getdel(Call& call) {

@@ -52,6 +52,7 @@ struct Settings {
   bool allow_flush = true;
   bool allow_conditional = true;
   bool decide_alone = true;
+  std::chrono::milliseconds session_slack{0};
   bool allow_scripts = true;
   std::chrono::milliseconds script_timeout{1'000};
   std::size_t max_script_bytes = std::size_t{64} << 20;

@@ -72,6 +72,13 @@ class Drafts {
     decoded_.erase(decoded_.begin());
   }
   [[nodiscard]] std::optional<std::string_view> first_written() const { return first_written_; }
+  /// Records a renewal that `session_slack` has left out. The key still counts as written for the choice of a
+  /// script's decider, which then checks that the session exists.
+  void note_skipped_renewal(std::string_view key) {
+    ++skipped_renewals_;
+    if (!first_written_) first_written_ = drafts_.find(key)->first;
+  }
+  [[nodiscard]] std::size_t skipped_renewals() const { return skipped_renewals_; }
 
   /// The keys that were read although they had not been gathered, and that another node may hold. If there
   /// are any, the drafts are worthless, and the command must run again after a fetch.
@@ -93,6 +100,7 @@ class Drafts {
   const SeenKeys* seen_;
   std::size_t bytes_ = 0;
   ReadCounts reads_;
+  std::size_t skipped_renewals_ = 0;
   DraftsByKey drafts_;
   std::optional<std::string_view> first_written_;
   std::vector<Draft*> decoded_;  // The drafts that may cache fields, oldest first.

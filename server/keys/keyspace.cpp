@@ -44,6 +44,7 @@ Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Settings& settings)
                       .renews_fully = true,
                       .has_fetched = true,
                       .confirm = false},
+      session_slack_{settings.session_slack},
       confirms_writes_{settings.cache.confirm_writes} {}
 
 void Keyspace::check_keys(const DraftsByKey& drafts) {
@@ -53,6 +54,22 @@ void Keyspace::check_keys(const DraftsByKey& drafts) {
 
 bool Keyspace::is_session(std::string_view key) const {
   return longest_match(options_.session_keys, key) > longest_match(options_.database_keys, key);
+}
+
+void Keyspace::set_lifetime(Drafts& drafts, std::string_view key, Lifetime lifetime) const {
+  Draft& draft = drafts.at(key, true);
+  has_slack(key) && is_slight_renewal(draft, lifetime) ? drafts.note_skipped_renewal(key)
+                                                       : draft.set_lifetime(lifetime);
+}
+
+bool Keyspace::is_slight_renewal(const Draft& draft, Lifetime lifetime) const {
+  constexpr int ttl_share = 16;
+  // A draft that has changed is written anyway, so its TTL may as well be exact.
+  if (!draft.seen() || draft.change() != Draft::Change::none) return false;
+  if (lifetime.kind != Lifetime::Kind::limited || lifetime.ends_at || lifetime.is_over()) return false;
+  const Expiry old = rules_.expiry_of(*draft.seen());
+  const Ms ttl = rules_.ttl_of(lifetime), added = unix_time() + ttl - old.at;
+  return !old.is_persistent && added >= Ms::zero() && added < session_slack_ && added * ttl_share < ttl;
 }
 
 bool Keyspace::is_row(std::string_view key) const {

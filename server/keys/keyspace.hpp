@@ -11,7 +11,7 @@
 
 #include "server/config/settings.hpp"
 #include "server/keys/client.hpp"
-#include "server/keys/draft.hpp"
+#include "server/keys/drafts.hpp"
 #include "server/keys/tracking.hpp"
 
 namespace geolru::server {
@@ -32,6 +32,12 @@ class Keyspace {
   /// Throws TRYAGAIN if one of the keys is a withheld session or kept key, because a miss would log its user out.
   void require_sessions(std::span<const std::string_view> keys) const;
   [[nodiscard]] bool is_session(std::string_view key) const;
+  /// Returns true if `session_slack` applies to the key.
+  [[nodiscard]] bool has_slack(std::string_view key) const {
+    return session_slack_ > Ms::zero() && is_session(key);
+  }
+  /// Gives the draft of an existing key a new lifetime, unless that is a renewal within `session_slack`.
+  void set_lifetime(Drafts& drafts, std::string_view key, Lifetime lifetime) const;
   /// Returns true if the rule of `database_keys` applies to the key.
   [[nodiscard]] bool is_row(std::string_view key) const;
   /// Returns the words for a key in the log. A listed key's id may be a secret, so only its prefix appears.
@@ -70,6 +76,7 @@ class Keyspace {
   void flush(Client& writer, std::optional<unsigned> database);
 
  private:
+  [[nodiscard]] bool is_slight_renewal(const Draft& draft, Lifetime lifetime) const;
   [[nodiscard]] AtomicOptions options_of_swap(const Draft& draft, std::size_t value_bytes) const;
   [[nodiscard]] SetOptions options_for(unsigned database, Lifetime lifetime,
                                        std::vector<std::string> tags) const;
@@ -79,6 +86,7 @@ class Keyspace {
   const Options& options_;
   ExpiryRules rules_;
   AtomicOptions atomic_options_;
+  Ms session_slack_;
   bool confirms_writes_;
 };
 

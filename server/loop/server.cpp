@@ -88,6 +88,16 @@ Server::Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsCo
   uv_timer_init(&loop_, &doubt_timer_);
   uv_timer_init(&loop_, &loading_ticker_);
   uv_timer_start(&loading_ticker_, on_loading_tick, 0, loading_tick_ms);
+  const auto on_pulse = [](uv_timer_t* timer) {
+    Node& node = server_of(timer).node_;
+    const InStep::Clock::time_point now = InStep::Clock::now();
+    node.in_step.on_pulse(node.cache.members(), now);
+  };
+  uv_timer_init(&loop_, &pulse_timer_);
+  // Without confirmations, no server can rely on its own copy of a session.
+  if (node_.settings.session_slack > Ms::zero() && node_.settings.cache.confirm_writes)
+    uv_timer_start(&pulse_timer_, on_pulse, 0,
+                   static_cast<std::uint64_t>(node_.in_step.pulse_interval().count()));
   constexpr std::array numbers{SIGTERM, SIGINT, SIGHUP};
   for (std::size_t i = 0; i < numbers.size(); ++i) {
     const auto on_raised = [](uv_signal_t* signal, int number) { server_of(signal).on_signal(number); };

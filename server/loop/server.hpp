@@ -116,6 +116,7 @@ class Server {
   uv_prepare_t before_sleep_{};
   uv_timer_t ticker_{};
   uv_timer_t loading_ticker_{};
+  uv_timer_t pulse_timer_{};  // Drives `Node::in_step`.
   uv_timer_t linger_timer_{};
   uv_timer_t doubt_timer_{};
   std::array<uv_signal_t, 3> signals_{};

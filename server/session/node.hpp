@@ -18,6 +18,7 @@
 #include "server/keys/keyspace.hpp"
 #include "server/keys/tracking.hpp"
 #include "server/resp/parser.hpp"
+#include "server/session/in_step.hpp"
 
 namespace geolru::server {
 
@@ -74,6 +75,7 @@ struct Node final : Callers {
   bool withholds = false;   ///< The values of a snapshot are not confirmed yet.
   bool stands_aside = false;
   bool names_itself = false;  ///< Sentinel's clients may use this server.
+  InStep in_step{settings.cache.fetch_timeout};
   Metrics metrics;
   CommandStats command_stats;
   Workspace workspace;

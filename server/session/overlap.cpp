@@ -53,6 +53,7 @@ void Overlap::add(const Command& command, Arguments arguments, std::string_view 
   lane.is_unconditional = lane.is_unconditional && may_be_unconditional;
   lane.has_reads = lane.has_reads || command.has(Command::reads);
   lane.returns_value = lane.returns_value || command.may_return_value(arguments);
+  lane.writes += !command.has(Command::reads);
   Item& item = items_.emplace_back(Item{&command, {arguments.begin(), arguments.end()}});
   lane.items.push_back(items_.size() - 1);
   run(entry, item);
@@ -79,8 +80,8 @@ void Overlap::run(Lanes::iterator entry, Item& item) {
             {&key, 1},      *lane.drafts, out,    {out, client.protocol}};
   try {
     item.command->handler(call);
-    lane.has_succeeded = true;
-    lane.is_unconditional = lane.is_unconditional && adds_unconditionally(lane, item, arguments);
+    lane.needs_decider = true;
+    lane.is_unconditional = lane.is_unconditional && adds_unconditionally(entry, item, arguments);
   } catch (const std::exception& problem) {
     lane.is_unconditional = false;
     out.truncate(0);
@@ -91,9 +92,12 @@ void Overlap::run(Lanes::iterator entry, Item& item) {
 
 /// Adds an item to the lane's net change. Returns false if the replies could not be told from the decider's result:
 /// an EXPIRE before the first increment may find no key, and only a sum of one sign rules out every overflow.
-bool Overlap::adds_unconditionally(Lane& lane, Item& item, Arguments arguments) {
+bool Overlap::adds_unconditionally(Lanes::iterator entry, Item& item, Arguments arguments) const {
+  auto& [key, lane] = *entry;
   if (item.command->has(Command::reads)) return true;
   if (const std::optional<Lifetime> lifetime = as_plain_expire(arguments)) {
+    // The renewal was skipped, or this node lacks the session and needs the decider's entry to tell.
+    if (lane.draft->change() == Draft::Change::none && node_.keyspace.has_slack(key)) return false;
     lane.lifetime = *lifetime;
     return true;
   }
@@ -121,14 +125,28 @@ void Overlap::advance(Lanes::iterator entry, Action action) {
   release();
 }
 
+/// Spares a lane its decider if all its writes were skipped renewals, and this node would know of a logout.
+void Overlap::settle_skipped_renewals(Lanes::iterator entry) {
+  auto& [key, lane] = *entry;
+  if (lane.writes == 0 || lane.drafts->skipped_renewals() != lane.writes) return;
+  // An entry that was fetched ahead may have been erased or have expired since.
+  if (!node_.in_step.holds(InStep::Clock::now()) || !node_.cache.is_current(*lane.draft->seen())) return;
+  lane.needs_decider = false;
+  caller_.client.seen.note(key, *lane.draft);
+  // The read counts as a use, which protects the session from eviction as the write would have.
+  const EntryRequest request{key, {.reach = Reach::region}};
+  if (!lane.is_fetched) node_.cache.fetch_entries_async({&request, 1}, [](const auto&) {});
+}
+
 void Overlap::start(bool is_last) {
   confirms_at_once_ =
       is_last && lanes_.size() <= confirmed_at_once_max && node_.settings.cache.confirm_writes;
   running_ = lanes_.size() + 1;
+  for (auto entry = lanes_.begin(); entry != lanes_.end(); ++entry) settle_skipped_renewals(entry);
   for (auto entry = lanes_.begin(); entry != lanes_.end(); ++entry) {
     const std::size_t running = running_;
-    const bool is_followed = std::next(entry) != lanes_.end() && std::next(entry)->second.has_succeeded;
-    advance(entry, [&] { entry->second.has_succeeded ? propose(entry, is_followed) : end(entry); });
+    const bool is_followed = std::next(entry) != lanes_.end() && std::next(entry)->second.needs_decider;
+    advance(entry, [&] { entry->second.needs_decider ? propose(entry, is_followed) : end(entry); });
     if (running_ != running) continue;
     node_.locks.share(entry->first);
     entry->second.is_shared = true;

@@ -20,7 +20,8 @@ namespace geolru::server {
 /// This class fetches no values. If this node lacks a key, the lane first runs as if the key were absent. A
 /// lane of increments and plain EXPIREs is *unconditional*: it sends their sum and the last TTL, which the decider
 /// applies to its own entry. So such lanes never conflict, however many clients share the key.
-/// A step of a transaction is a single lane, and may have reads too.
+/// A step of a transaction is a single lane, and may have reads too. A lane that only renews a session within
+/// `session_slack` usually ends without its decider.
 ///
 /// Lanes advance from the cache's callbacks, so they finish even if the client has disconnected.
 class Overlap {
@@ -60,8 +61,9 @@ class Overlap {
     // The net change of an unconditional lane.
     std::optional<std::int64_t> added = std::nullopt;
     Lifetime lifetime{Lifetime::Kind::kept};
-    bool is_fetched = false, has_succeeded = false, is_shared = false, has_reads = false,
+    bool is_fetched = false, needs_decider = false, is_shared = false, has_reads = false,
          returns_value = false;
+    std::size_t writes = 0;  // The number of items that may write.
     std::uint64_t turn = 0;
     unsigned conflicts = 0;
   };
@@ -70,7 +72,8 @@ class Overlap {
   void see(Lanes::iterator entry, std::optional<FetchedEntry> seen);
   void run(Lanes::iterator entry, Item& item);
   void propose(Lanes::iterator entry, bool is_followed = false);
-  [[nodiscard]] static bool adds_unconditionally(Lane& lane, Item& item, Arguments arguments);
+  [[nodiscard]] bool adds_unconditionally(Lanes::iterator entry, Item& item, Arguments arguments) const;
+  void settle_skipped_renewals(Lanes::iterator entry);
   void take_replies(Lanes::iterator entry, FetchedEntry written);
   void on_swapped(Lanes::iterator entry, Swapped answer);
   template <typename Action>
