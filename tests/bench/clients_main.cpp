@@ -4,7 +4,8 @@
 //
 // Each line of the input is an operation, and a client draws one at random whenever it is idle. An operation's
 // steps end with `|`, and the client awaits each step's replies. The commands of a step end with `;`. A word that
-// ends with `#` gets the operation's key there, which is a random number below KEYS.
+// ends with `#` gets the operation's key there, which is a random number below KEYS. If MILLISECONDS is 0,
+// each key is used once instead.
 // The output is the number of operations, and their median and 99th percentile in microseconds.
 #include <hiredis/hiredis.h>
 #include <poll.h>
@@ -109,9 +110,12 @@ void run(const Words& arguments) {
     throw std::invalid_argument{"too few arguments or operations"};
   std::mt19937_64 random{std::stoull(arguments[0])};
   const std::uint64_t keys = std::stoull(arguments[3]);
+  const std::chrono::milliseconds length{std::stol(arguments[2])};
+  const bool uses_each_key_once = length.count() == 0;
+  std::uint64_t begun = 0;
   const auto begin = [&](Client& client) {
     const Operation& operation = operations[random() % operations.size()];
-    client.begin(operation, random() % keys);
+    client.begin(operation, (uses_each_key_once ? begun++ : random()) % keys);
   };
   std::vector<Client> clients;
   std::vector<pollfd> polled;
@@ -119,7 +123,7 @@ void run(const Words& arguments) {
     const Client& client = clients.emplace_back(std::stoi(arguments[4 + i % (arguments.size() - 4)]));
     polled.push_back({.fd = client.descriptor(), .events = POLLIN, .revents = 0});
   }
-  const Clock::time_point end = Clock::now() + std::chrono::milliseconds{std::stol(arguments[2])};
+  const Clock::time_point end = Clock::now() + length;
   std::ranges::for_each(clients, begin);
   std::vector<double> times;
   for (std::size_t busy = clients.size(); busy != 0;) {
@@ -127,7 +131,8 @@ void run(const Words& arguments) {
     for (std::size_t i = 0; i < clients.size(); ++i) {
       if (polled[i].revents == 0 || !clients[i].advance()) continue;
       times.push_back(clients[i].microseconds());
-      Clock::now() < end ? begin(clients[i]) : static_cast<void>(--busy);
+      const bool goes_on = uses_each_key_once ? begun < keys : Clock::now() < end;
+      goes_on ? begin(clients[i]) : static_cast<void>(--busy);
     }
   }
   std::ranges::sort(times);
