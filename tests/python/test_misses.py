@@ -162,6 +162,29 @@ def test_a_change_of_self_outside_its_cached_methods_warns(cache, said, name, va
     assert [f"Library.{name}" in str(each.message) for each in said] == [True] * warns
 
 
+@pytest.mark.parametrize("name, by_itself, warns",
+                         [("role", False, True), ("role", True, False), ("total", False, False)])
+def test_a_deleted_attribute_warns_like_a_changed_one(cache, said, name, by_itself, warns):
+    class User:
+        def __init__(self):
+            self.role = "admin"
+
+        @functools.cached_property
+        def total(self):
+            return 3
+
+        @cache.cached
+        def forget(self, what):
+            return vars(self).pop(what, None)
+
+    user = User()
+    assert user.total == 3
+    user.forget("nothing")
+    user.forget(name) if by_itself else delattr(user, name)
+    user.forget("nothing")
+    assert [f"User.{name} was deleted" in str(each.message) for each in said] == [True] * warns
+
+
 class Wide:
     def __init__(self):
         vars(self).update((f"setting_{n}", n) for n in range(100))

@@ -40,6 +40,7 @@ class Receiver:
 
     def accept(self, state: dict[str, Any]) -> None:
         """Keeps addresses, since attributes may refer to the receiver. The pins guard against their reuse."""
+        self._key_names = [name for name in self._parts if name in state]
         self._ids = ids = dict(zip(state, map(id, state.values())))
         self._pins = [weakref.ref(each, functools.partial(ids.pop, name)) if type(each).__weakrefoffset__
                       else each if issubclass(type(each), (*_objects.SCALARS, *_objects.SHOWN_AS_TEXT))
@@ -54,12 +55,16 @@ class Receiver:
             self.check(receiver)
 
     def check(self, receiver: Any) -> None:
-        """Adds to `left_out` the attributes that were set outside cached methods and would change the key."""
+        """Adds to `left_out` the changes that were made outside cached methods and would change the key."""
         ids, state, kind = self._ids, state_of(receiver), type(receiver)
         names = [name for name in state if ids.get(name) != id(state[name])]
+        deleted = [name for name in self._key_names if name not in state]
+        has_changed = names or deleted
         # If `_ids` has been replaced, a method has ended on another thread meanwhile.
-        if not names or self.left_out or id(receiver) in _running.values() or ids is not self._ids:
+        if not has_changed or self.left_out or id(receiver) in _running.values() or ids is not self._ids:
             return
+        self.left_out += [f"that {kind.__name__}.{name} was deleted after the object's first cached call"
+                          for name in deleted if not _objects.is_derived(kind, name)]
         own = state if self.is_whole else _objects.attributes_of(receiver)
         rebound = {name: own[name] for name in names if name in own and not _objects.is_derived(kind, name)}
         self.left_out += [f"that {kind.__name__}.{name} was set after the object's first cached call"
