@@ -36,9 +36,9 @@ class Confirming : public Unqueued {
 
 /// The arguments of a follower's `set_many`, which its operation refers to.
 struct OwnedEntries {
-  detail::EntryCopies copies;
+  AsyncForms::Entries copies;
   SetOptions options;
-  std::vector<std::pair<std::string_view, std::string_view>> views = copies.views();
+  std::vector<std::pair<std::string_view, std::string_view>> views{copies.begin(), copies.end()};
 };
 
 /// The keys of a follower's `erase_many`, which its operation refers to.
@@ -99,7 +99,7 @@ void AsyncForms::clear(Cache& cache, WriteCallback done) {
   cache.impl().erase_group_async(crdt::clear_hash, std::move(done));
 }
 
-void AsyncForms::set_many(Cache& cache, detail::EntryCopies entries, WriteCallback done, SetOptions options) {
+void AsyncForms::set_many(Cache& cache, Entries entries, WriteCallback done, SetOptions options) {
   Cache::Impl& impl = cache.impl();
   std::unique_ptr<const OwnedEntries> owned{new OwnedEntries{std::move(entries), std::move(options)}};
   const OwnedEntries& call = *owned;

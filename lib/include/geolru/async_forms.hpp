@@ -8,6 +8,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <geolru/cache.hpp>
@@ -19,6 +20,7 @@ namespace geolru {
 struct GEOLRU_API AsyncForms {
   using Ms = std::chrono::milliseconds;
   using Keys = std::span<const std::string_view>;
+  using Entries = std::vector<std::pair<std::string, std::string>>;
   using Values = std::vector<std::optional<Value>>;
   using ValuesCallback = Callback<Values, std::exception_ptr>;
   using UpdateCallback = Callback<std::optional<WriteToken>, std::exception_ptr>;
@@ -33,7 +35,7 @@ struct GEOLRU_API AsyncForms {
                         std::vector<Value> rejected, std::vector<bool>* hits);
   static void set_entries(LoadPromise& promise, detail::LoadedEntries entries);
 
-  static void set_many(Cache& cache, detail::EntryCopies entries, WriteCallback done, SetOptions options);
+  static void set_many(Cache& cache, Entries entries, WriteCallback done, SetOptions options);
   static void erase_many(Cache& cache, Keys keys, WriteCallback done);
   static void clear(Cache& cache, WriteCallback done);
   static void update(Cache& cache, std::string_view key, ValueChange change, UpdateCallback done,

@@ -210,8 +210,8 @@ template <typename AnyCache, typename Handle = detail::HandleOf<AnyCache>,
           typename Entries = typename Handle::Entries>
 Awaitable<WriteToken> co_set_many(AnyCache& cache, Entries&& entries, SetOptions options = {}) {
   Handle at{cache};
-  detail::EntryCopies copies;
-  for (auto&& each : entries) copies.add(detail::full_key(at, each.first), at.encode(each.second));
+  AsyncForms::Entries copies;
+  for (auto&& each : entries) copies.emplace_back(detail::full_key(at, each.first), at.encode(each.second));
   return Awaitable<WriteToken>{
       [&bytes = at.bytes(), copies = std::move(copies), options = std::move(options)](auto done) mutable {
         AsyncForms::set_many(bytes, std::move(copies), done, std::move(options));
