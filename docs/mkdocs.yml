@@ -66,6 +66,8 @@ nav:
       - Lagging databases and missed erases: reference/lagging-databases.md
       - Server commands: reference/commands.md
       - Server settings: reference/server-settings.md
+      - The server in detail: reference/server-details.md
+      - Python in detail: reference/python-details.md
       - Statistics: reference/statistics.md
       - Guarantees: reference/guarantees.md
       - Limits: reference/limits.md
