@@ -83,5 +83,6 @@ nav:
       - Inside a snapshot: internals/snapshots.md
       - Inside the server: internals/server.md
       - Inside the Python package: internals/python.md
+      - Instructions and messages: internals/counts.md
       - Tests of faults: internals/fault-tests.md
       - Threat model: threats.md

@@ -7,8 +7,7 @@ FAULTS = pathlib.Path("docs/operations/failures.md")  # Each third-level heading
 FAULT_TESTS = pathlib.Path("docs/internals/fault-tests.md")
 INTERNALS = pathlib.Path("docs/internals")
 FIRST_PAGES = ("docs/getting-started.md", "docs/how-it-works.md", "docs/guide/*.md", "docs/operations/*.md")
-# Readers only look these details up, so a first page may link to them although they are among the internals.
-INTERNAL_DETAILS = ("contributing.md#scripting-a-node", "fault-tests.md")
+INDEX = pathlib.Path("docs/index.md")
 INTERNAL_TERM = re.compile(r"\b(stub|watermark|horizon|resync|lease|ingress|amendment|backdat)", re.I)
 CUT = re.compile(r"\bcut(?:s|ting)?\b", re.I)
 CODE_OR_LINK_TARGET = re.compile(r"`[^`]*`|\]\([^)\s]+\)")
@@ -27,7 +26,7 @@ def uses_of(words, page):
 def links_to_internals(page):
     for line, target in page.links():
         path = pathlib.Path(os.path.normpath(page.path.parent / target))
-        if path.is_relative_to(INTERNALS) and not path.name.startswith(INTERNAL_DETAILS):
+        if path.is_relative_to(INTERNALS):
             yield f"line {line} links to {target}"
 
 
@@ -60,8 +59,9 @@ def cases(top, pages):
     """Yields (name, problem or None)."""
     for path, page in pages.items():
         if any(path.match(pattern) for pattern in FIRST_PAGES):
-            found = [*uses_of(INTERNAL_TERM, page), *links_to_internals(page)]
-            yield f"{path}: needs no internals", "; ".join(found) or None
+            yield f"{path}: needs no internals", "; ".join(uses_of(INTERNAL_TERM, page)) or None
+        if is_for_users(path) and path != INDEX:
+            yield f"{path}: has no link into the internals", "; ".join(links_to_internals(page)) or None
         if is_for_users(path):
             uses = "; ".join(uses_of(CUT, page))
             yield f"{path}: says 'partition' or 'shortened' instead of 'cut'", uses or None
