@@ -77,6 +77,7 @@ nav:
       - Changelog: changelog.md
   - Internals:
       - Contributing: internals/contributing.md
+      - The swarm and the fuzzers: internals/swarm-and-fuzzers.md
       - Architecture: internals/architecture.md
       - Behind the calls: internals/mechanisms.md
       - Protocol: internals/protocol.md
