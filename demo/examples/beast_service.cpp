@@ -122,7 +122,8 @@ int main() {
   Service europe{io, cluster["europe"], database}, america{io, cluster["america"], database};
   const auto answer = [&io](awaitable<std::string> request) {
     std::optional<std::string> text;
-    asio::co_spawn(io, std::move(request), [&text](std::exception_ptr, std::string got) { text = got; });
+    asio::co_spawn(io, std::move(request),
+                   [&text](std::exception_ptr, std::string got) { text = std::move(got); });
     while (!text) io.run_one();
     return *text;
   };

@@ -153,7 +153,7 @@ class ManyLoad : public std::enable_shared_from_this<ManyLoad<Handle>> {
     std::iota(places_.begin(), places_.end(), std::size_t{0});
   }
 
-  void start(std::vector<Value> rejected = {}) {
+  void start(std::vector<Value>&& rejected = {}) {
     std::vector<std::string_view> keys;
     for (const std::size_t place : places_) keys.emplace_back(keys_[place]);
     auto source = [self = this->shared_from_this()](AsyncForms::Keys missed, LoadPromise promise) {

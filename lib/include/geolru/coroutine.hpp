@@ -40,7 +40,7 @@ inline Awaitable<std::optional<Value>> co_fetch(Cache& cache, std::string_view k
                                                 FetchOptions options = {}) {
   using Call = Awaitable<std::optional<Value>>;
   return Call{[&cache, owned = std::string{key}, options](Call::Resume resume) {
-    cache.fetch_async(owned, resume, options);
+    cache.fetch_async(owned, std::move(resume), options);
   }};
 }
 
@@ -49,8 +49,9 @@ inline Awaitable<std::vector<std::optional<Value>>> co_fetch_many(Cache& cache,
                                                                   std::span<const std::string_view> keys,
                                                                   FetchOptions options = {}) {
   using Call = Awaitable<std::vector<std::optional<Value>>>;
-  return Call{
-      [&cache, keys, options](Call::Resume resume) { cache.fetch_many_async(keys, resume, options); }};
+  return Call{[&cache, keys, options](Call::Resume resume) {
+    cache.fetch_many_async(keys, std::move(resume), options);
+  }};
 }
 
 template <typename T>
