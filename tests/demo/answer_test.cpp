@@ -1,9 +1,6 @@
 // What the simulator answers for a user's own regions and requests. The expected figures are worked out by hand.
 #include "demo/sim/scenarios/question.hpp"
 
-#include <unistd.h>
-
-#include <fstream>
 #include <nlohmann/json.hpp>
 #include <sstream>
 
@@ -11,21 +8,13 @@
 #include "demo/report/print.hpp"
 #include "demo/sim/world/round_trips.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/text_file.hpp"
 
 using namespace geolru::sim;
 using Catch::Matchers::ContainsSubstring;
+using geolru::test::TextFile;
 
 namespace {
-
-struct TextFile {
-  explicit TextFile(const std::string& content) {
-    ::close(::mkstemp(path.data()));
-    std::ofstream{path, std::ios::binary} << content;
-  }
-  ~TextFile() { std::filesystem::remove(path); }
-
-  std::string path = std::filesystem::temp_directory_path() / "geolru-XXXXXX";
-};
 
 /// Two regions of one member, 100 ms apart and without jitter. The database takes 10 ms.
 Plan two_regions() {

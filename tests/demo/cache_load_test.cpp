@@ -1,13 +1,9 @@
 // Users who call get_or_load, and how the report says that they were answered.
 #include "demo/sim/users/cache_load.hpp"
 
-#include <unistd.h>
-
-#include <filesystem>
-#include <fstream>
-
 #include "demo/sim/scenarios/plan.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/text_file.hpp"
 
 using namespace geolru::sim;
 
@@ -29,23 +25,6 @@ Report report_of(const Plan& plan) {
   REQUIRE(report.good());
   return report;
 }
-
-/// A trace in a file of its own. Each line: key size ttl t_ms.
-class TraceFile {
- public:
-  explicit TraceFile(const std::string& lines)
-      : path_{std::filesystem::temp_directory_path() /
-              ("geolru-trace-" + std::to_string(getpid()) + ".txt")} {
-    std::ofstream{path_} << lines;
-  }
-  ~TraceFile() { std::filesystem::remove(path_); }
-  TraceFile(const TraceFile&) = delete;
-  TraceFile& operator=(const TraceFile&) = delete;
-  [[nodiscard]] const std::filesystem::path& path() const { return path_; }
-
- private:
-  std::filesystem::path path_;
-};
 
 std::uint64_t answered(const RegionReport& region) {
   return region.by_this_node + region.by_neighbour + region.by_other_region + region.by_loader;
@@ -149,9 +128,9 @@ RegionReport herd(std::size_t copies) {
   std::string lines = "other 10 0 0\n";
   for (int i = 0; i < 800; ++i) lines += "k 10 0 1000\n";
   lines += "k 10 0 1049\nk 10 0 1500\nother 10 0 9000\n";
-  const TraceFile trace{lines};
+  const geolru::test::TextFile trace{lines};  // Each line has: key size ttl t_ms.
   Plan plan = plan_of({"us-east", "eu-west"}, 4);
-  plan.trace = trace.path();
+  plan.trace = trace.path;
   plan.duration = 2s;
   plan.load.load_time = 50ms;
   plan.copies = copies;

@@ -1,20 +1,18 @@
 // Traces as people and spreadsheets save them.
 #include "demo/sim/users/trace.hpp"
 
-#include <unistd.h>
-
-#include <filesystem>
-#include <fstream>
 #include <sstream>
 
 #include "demo/sim/faults/faults.hpp"
 #include "demo/sim/scenarios/plan.hpp"
 #include "demo/sim/users/decompress.hpp"
 #include "tests/support/catch.hpp"
+#include "tests/support/text_file.hpp"
 
 using namespace geolru::sim;
 using namespace std::string_literals;
 using Catch::Matchers::ContainsSubstring;
+using geolru::test::TextFile;
 
 namespace {
 
@@ -33,17 +31,7 @@ const std::string clean_zstd =
     "\x28\xb5\x2f\xfd\x04\x58\xf9\x00\x00\x61\x20\x33\x30\x20\x36\x30\x20\x30\x0a\x62\x20\x34\x30\x20"s
     "\x30\x20\x31\x35\x0a\x61\x20\x33\x30\x20\x36\x30\x20\x32\x30\x0a\x01\x48\x6d\x8d"s;
 
-struct TraceFile {
-  explicit TraceFile(const std::string& content) {
-    ::close(::mkstemp(path.data()));
-    std::ofstream{path, std::ios::binary} << content;
-  }
-  ~TraceFile() { std::filesystem::remove(path); }
-
-  std::string path = std::filesystem::temp_directory_path() / "geolru-XXXXXX";
-};
-
-Trace read_content(const std::string& content) { return Trace::read(TraceFile{content}.path); }
+Trace read_content(const std::string& content) { return Trace::read(TextFile{content}.path); }
 
 }  // namespace
 
@@ -188,7 +176,7 @@ TEST_CASE("trace: the columns region and op say where a request was made, and wh
 }
 
 TEST_CASE("trace: a single request is repeated at the rate of the load", "[sim]") {
-  const TraceFile file{"a\n"};
+  const TextFile file{"a\n"};
   Plan plan{.regions = {"eu-west"}, .nodes_per_region = 1, .trace = file.path, .duration = 1s};
   plan.load.operations_per_s = 100;
   const Report report = carry_out(plan, nullptr, [](double) {});
