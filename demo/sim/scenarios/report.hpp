@@ -38,7 +38,7 @@ struct StaleReads {
   void add(const StaleReads& more);
 };
 
-/// What the requests of all regions have got from one kind of cache.
+/// The totals over all regions for one kind of cache: geolru, separate caches or one central cache.
 struct Outcomes {
   std::uint64_t queries = 0;
   Delays read_time;  ///< Of all answered reads.

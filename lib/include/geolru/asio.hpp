@@ -413,7 +413,7 @@ class AsioCache {
   AsioCache(executor_type executor, AnyCache& cache) : executor_{std::move(executor)}, cache_{cache} {}
 
   [[nodiscard]] executor_type get_executor() const noexcept { return executor_; }
-  /// For the calls that never wait, such as `stats` and `health`.
+  /// Returns the wrapped cache. Use it for the calls that never wait, such as `stats` and `health`.
   [[nodiscard]] auto& cache() const { return *cache_; }
 
   // -- Reading -----------------------------------------------------------------------------------------

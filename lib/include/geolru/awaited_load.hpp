@@ -113,7 +113,7 @@ auto with_promise(Loader loader) {
   }
 }
 
-/// The LoadPromise of a loader of many keys.
+/// Takes the results of a loader of many keys, as a LoadPromise does for one key.
 template <typename Handle>
 class BatchPromise {
  public:
