@@ -58,7 +58,7 @@ void incrbyfloat(Call& call) {
   const long double number = checked_float(text_or(call, "0"));
   std::string text = sum_as_text(number, checked_float(call.arguments[2]));
   call.reply.bulk(text);
-  call.draft().amend(Type::string, std::move(text));
+  call.draft().amend(std::move(text));
 }
 
 constexpr Command counting(std::string_view name, int arity, void (*handler)(Call&)) {

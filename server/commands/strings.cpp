@@ -133,7 +133,7 @@ void store(Call& call, std::string_view value, const StringOptions& options,
       options.only_if_present && !options.returns_old && tags.empty() && draft.type() == Type::string;
   if (!amends) return draft.replace(Type::string, std::string{value}, lifetime, std::move(tags));
   // Sessions are saved by SET XX, which must not undo a logout in another region.
-  draft.amend(Type::string, std::string{value});
+  draft.amend(std::string{value});
   if (lifetime.kind != Lifetime::Kind::kept) draft.set_lifetime(lifetime);
 }
 

@@ -119,10 +119,10 @@ void Draft::mark_amended(Type type) {
   if (derives_from_seen) change_ = Change::amended;
 }
 
-void Draft::amend(Type type, std::string value) {
+void Draft::amend(std::string value) {
   check_size("value", value.size(), value_bytes_max);
   store(std::move(value));
-  mark_amended(type);
+  mark_amended(Type::string);
 }
 
 void Draft::write_at(std::size_t offset, std::string_view part) {
@@ -168,7 +168,7 @@ std::size_t Draft::erase_fields(std::span<const std::string_view> names) {
 
 void Draft::add(std::int64_t amount, std::int64_t sum) {
   if (!exists()) mark_as_add();
-  amend(Type::string, std::to_string(sum));
+  amend(std::to_string(sum));
   added_ = amount;
 }
 

@@ -133,15 +133,15 @@ class Draft {
   void replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags = {});
   /// Called by a command that creates a lock or a counter, such as SETNX.
   void mark_as_add() { is_add_ = true; }
-  /// Changes the value, and keeps the expiry and tags. Creates a missing key.
-  void amend(Type type, std::string value);
+  /// Changes the value to a string, and keeps the expiry and tags. Creates a missing key.
+  void amend(std::string value);
   /// Like `amend`, for a part of a string. Fills any gap before `offset` with zeros.
   void write_at(std::size_t offset, std::string_view part);
   /// Like `amend`, for alternating names and contents of fields. Returns how many fields are new.
   std::size_t set_fields(std::span<const std::string_view> pairs);
   /// Returns how many of the fields existed. Erasing the last field erases the key, as a save.
   std::size_t erase_fields(std::span<const std::string_view> names);
-  /// Like `amend` of a string, for a `sum` that is the old value plus `amount`.
+  /// Like `amend`, for a `sum` that is the old value plus `amount`.
   void add(std::int64_t amount, std::int64_t sum);
   /// The key must exist.
   void set_lifetime(Lifetime lifetime);

@@ -31,7 +31,6 @@ class Fields {
     std::string_view name, content;
   };
 
-  Fields() = default;
   // These throw CommandError if the value is malformed. The first copies no bytes.
   explicit Fields(Value stored);
   explicit Fields(std::string encoded);
