@@ -39,7 +39,7 @@ bool has_subcommands(std::string_view name) {
          (is_word(name, "sentinel") && find_command(name) != nullptr);
 }
 
-/// Returns whether a command that `has_set_options` is given one of these options.
+/// Returns whether the arguments of SET or GEOLRU.SET contain one of `options`, such as NX. Tags are not searched.
 bool has_set_option(Arguments arguments, std::initializer_list<std::string_view> options) {
   for (const std::string_view word : arguments.subspan(3)) {
     if (is_word(word, "tags")) break;

@@ -78,7 +78,7 @@ struct Command {
 
   [[nodiscard]] bool has(Flag flag) const { return (flags & flag) != 0; }
   [[nodiscard]] Need need_of(Arguments arguments) const;
-  /// Returns whether the reply may be as large as the key's value.
+  /// Returns whether this command's reply may contain the key's value, and so be as large as that value.
   [[nodiscard]] bool may_return_value(Arguments arguments) const;
   [[nodiscard]] bool accepts(std::size_t count) const {
     return arity < 0 ? count >= static_cast<std::size_t>(-arity) : count == static_cast<std::size_t>(arity);

@@ -116,9 +116,10 @@ class Draft {
   [[nodiscard]] std::optional<std::string_view> value(Type wanted) const;
   /// Returns the size of `value`, without encoding a hash. It is 0 for an absent key.
   [[nodiscard]] std::size_t size() const;
-  // These two throw WRONGTYPE for a string, and take an absent key for an empty hash. The results are valid until
-  // the next change.
+  /// Returns the decoded hash, which is empty for an absent key. Throws WRONGTYPE for a string. The result is valid
+  /// until the next change.
   [[nodiscard]] const Fields& fields();
+  /// Returns the content of one field, under the same rules as `fields`. The first lookups do not decode the hash.
   [[nodiscard]] std::optional<std::string_view> field(std::string_view name);
   /// Returns whether the draft holds a decoded hash that only speeds up reads.
   [[nodiscard]] bool caches_fields() const { return fields_ && !are_fields_newer_; }

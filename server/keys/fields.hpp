@@ -31,8 +31,9 @@ class Fields {
     std::string_view name, content;
   };
 
-  // These throw CommandError if the value is malformed. The first copies no bytes.
+  /// Decodes a value of the cache without copying its bytes. Throws CommandError if the value is malformed.
   explicit Fields(Value stored);
+  /// Decodes a string, and keeps it as the start of the log. Throws CommandError if the string is malformed.
   explicit Fields(std::string encoded);
 
   /// Returns one field's content. It reads only as far as that field, and allocates nothing.
@@ -63,7 +64,7 @@ class Fields {
   /// Returns how many of the fields existed.
   std::size_t erase(std::span<const std::string_view> names);
 
-  /// The result is empty if no field is left.
+  /// Returns the hash as one value, which is empty if no field is left.
   [[nodiscard]] std::string encode() const;
 
  private:

@@ -64,7 +64,7 @@ void Keyspace::set_lifetime(Drafts& drafts, std::string_view key, Lifetime lifet
 
 bool Keyspace::is_slight_renewal(const Draft& draft, Lifetime lifetime) const {
   constexpr int ttl_share = 16;
-  // A draft that has changed is written anyway, so its TTL may as well be exact.
+  // If an earlier command has changed the key, the commit writes it anyway, so skipping would save nothing.
   if (!draft.seen() || draft.change() != Draft::Change::none) return false;
   if (lifetime.kind != Lifetime::Kind::limited || lifetime.ends_at || lifetime.is_over()) return false;
   const Expiry old = rules_.expiry_of(*draft.seen());

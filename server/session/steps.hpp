@@ -26,8 +26,8 @@ struct Step {
   bool ends_with_erase = false;
   bool follows_erase = false;  ///< It is the rest of a step whose erase of a row was committed by itself.
   std::size_t reads = 0;
-  std::size_t values = 0,
-              floats = 0;  ///< The numbers of replies that may be a whole value, or a long number.
+  std::size_t values = 0;  ///< The number of replies that may be a whole value.
+  std::size_t floats = 0;  ///< The number of replies that are floats, which may have thousands of digits.
   bool reads_expiry = false;
 };
 

@@ -20,7 +20,8 @@ inline constexpr bool survives_fork<SharedClock> = true;
 decltype(Options::log) log_into(PyObject* mailbox, PyObject* log) {
   return [mailbox = Box<SharedMailbox>::unwrap(mailbox), log = Kept{log}, lost = std::size_t{0}](
              LogLevel level, std::string_view line) mutable {
-    // The mailbox closes when the interpreter begins to exit. Later handlers and finalizers may still write.
+    // The mailbox closes when the interpreter begins to exit, but exit handlers may still use the cache. Their
+    // warnings go to standard error.
     if (mailbox->is_closed()) return level >= LogLevel::warning ? log_to_stderr(level, line) : void();
     const auto post = [&](LogLevel severity, std::string text) {
       return mailbox->offer([log = log, severity, text = std::move(text)] {
