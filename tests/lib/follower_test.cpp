@@ -424,6 +424,8 @@ TEST_CASE("follower: like a member, it stores nothing from a stalled source once
   for (int i = 0; fleet.member->stats().stubs_dropped == 0; ++i) fleet.member->erase(std::to_string(i));
   CHECK_FALSE(is_stored("stalled", 600s));
   CHECK(cache.stats().loads_behind == 1);
+  // A value that is loaded within `max_drift` of a forgotten erase expires when that time is over.
+  std::this_thread::sleep_for(fleet.options.max_drift + 10ms);
   CHECK(is_stored("constant", 600s, false));
 }
 
