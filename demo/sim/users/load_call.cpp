@@ -89,10 +89,7 @@ class RunningLoad {
     if (world_.now() < *began_ + call_.takes) return no_deadline;
     process_.on_stored = [this, began = *began_](const crdt::Written& written) { report(written, began); };
     began_.reset();
-    held_.clear();
-    for (const std::string& key : call_.keys) {
-      if (has_record(key)) held_.insert(key);
-    }
+    held_ = keys_with_records();
     auto rows = std::exchange(rows_, {});
     if (call_.throws || world_.is_source_down) {
       const std::exception_ptr error = std::make_exception_ptr(LoaderError{});
@@ -108,52 +105,50 @@ class RunningLoad {
 
   /// Tells the watchers of a stored result, or of the erase that a verification or a forced load has made.
   void report(const crdt::Written& written, Us began) {
-    for (const std::string& key : call_.keys) {
+    const std::set<std::string> held_before = std::exchange(held_, keys_with_records());
+    for (const std::string& key : held_) {
       const auto held = process_.store.peek(world_.hash(key));
-      if (!held || held->meta.stamp != written.stamp) continue;
-      const crdt::Meta& meta = held->meta;
-      const crdt::BlockRef& block = held->block;
-      const bool has_value = block && !block->is_absent();
-      return world_.report_write(
-          {.key = key,
-           .hash = meta.hash,
-           .stamp = meta.stamp,
-           .as_of = meta.as_of,
-           .ttl = Ms{meta.ttl_ms},
-           .deleted = meta.deleted,
-           .id = has_value ? World::write_id(std::string{block->value()}) : world_.next_write_id(),
-           .made_at = world_.now(),
-           .load_began = meta.as_of != meta.stamp.hlc ? std::optional{began} : std::nullopt,
-           .made_by = node_,
-           .attributes = std::string{block ? block->attributes().bytes() : ""},
-           .fresh_until_max = meta.stamp.hlc.ms() +
-                              (has_value ? *call_.options.ttl : call_.options.empty_ttl.value_or(Ms{}))});
+      if (held->meta.stamp == written.stamp) return report(key, held->meta, held->block, began);
     }
-    if (written.is_erase) report_forgotten_erase(written, began);
-  }
-
-  /// A store without room for stubs may forget a tombstone at once. The erased key is then the one that has just
-  /// lost its record. Reports nothing if that fits several keys.
-  void report_forgotten_erase(const crdt::Written& written, Us began) {
+    // A store without room for stubs may forget a tombstone at once. The erased key has then just lost its record.
     std::vector<std::string> gone;
-    std::ranges::copy_if(held_, std::back_inserter(gone), [&](const auto& key) { return !has_record(key); });
-    if (gone.size() != 1) return;
-    held_.erase(gone.front());
-    const Hlc as_of = written.as_of.is_zero() ? written.stamp.hlc : written.as_of;
-    world_.report_write({.key = gone.front(),
-                         .hash = world_.hash(gone.front()),
-                         .stamp = written.stamp,
-                         .as_of = as_of,
-                         .ttl = process_.store.options().max_ttl,
-                         .deleted = true,
-                         .id = world_.next_write_id(),
-                         .made_at = world_.now(),
-                         .load_began = as_of != written.stamp.hlc ? std::optional{began} : std::nullopt,
-                         .made_by = node_});
+    std::ranges::set_difference(held_before, held_, std::back_inserter(gone));
+    if (written.is_erase && gone.size() == 1) report(gone.front(), tombstone(written), {}, began);
   }
 
-  [[nodiscard]] bool has_record(const std::string& key) const {
-    return process_.store.peek(world_.hash(key)).has_value();
+  void report(const std::string& key, const crdt::Meta& meta, const crdt::BlockRef& block, Us began) {
+    const bool has_value = block && !block->is_absent();
+    world_.report_write(
+        {.key = key,
+         .hash = world_.hash(key),
+         .stamp = meta.stamp,
+         .as_of = meta.as_of,
+         .ttl = Ms{meta.ttl_ms},
+         .deleted = meta.deleted,
+         .id = has_value ? World::write_id(std::string{block->value()}) : world_.next_write_id(),
+         .made_at = world_.now(),
+         .load_began = meta.as_of != meta.stamp.hlc ? std::optional{began} : std::nullopt,
+         .made_by = node_,
+         .attributes = std::string{block ? block->attributes().bytes() : ""},
+         .fresh_until_max = meta.stamp.hlc.ms() +
+                            (has_value ? *call_.options.ttl : call_.options.empty_ttl.value_or(Ms{}))});
+  }
+
+  [[nodiscard]] crdt::Meta tombstone(const crdt::Written& erase) const {
+    crdt::Meta meta;
+    meta.stamp = erase.stamp;
+    meta.as_of = erase.as_of.is_zero() ? erase.stamp.hlc : erase.as_of;
+    meta.ttl_ms = static_cast<std::uint32_t>(process_.store.options().max_ttl.count());
+    meta.deleted = true;
+    return meta;
+  }
+
+  [[nodiscard]] std::set<std::string> keys_with_records() const {
+    std::set<std::string> keys;
+    for (const std::string& key : call_.keys) {
+      if (process_.store.peek(world_.hash(key))) keys.insert(key);
+    }
+    return keys;
   }
 
   World& world_;
@@ -162,7 +157,7 @@ class RunningLoad {
   const LoadCall call_;
   std::vector<std::optional<Value>> values_;
   std::vector<bool> hits_;
-  std::set<std::string> held_;  // The keys that had a record when the loader ended.
+  std::set<std::string> held_;  // The keys that had a record after the loader, or after its last write.
   std::unique_ptr<KeyLoad> one_;
   std::optional<BatchLoad> many_;
   std::optional<Us> began_;  // Set while the loader runs.
