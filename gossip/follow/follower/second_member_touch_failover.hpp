@@ -39,7 +39,8 @@ class SecondMemberTouchFailover : Component {
   /// Called with each new call. Holds back that call and all later calls if it could overtake a loose touch.
   void hold_if_conflicting(const PendingCall& call);
   [[nodiscard]] bool holds_calls() const { return awaited_key_.has_value(); }
-  /// Stops holding calls back once the awaited key has no loose touch. Returns true if the hold has just ended.
+  /// Ends the hold that hold_if_conflicting() began, unless a touch of the held call's key may still be sent again.
+  /// Returns true if the hold has just ended.
   [[nodiscard]] bool release_calls();
 
   /// Called with a new call just before it is sent. If the call is a touch that may move later, hurries the touch, and
@@ -57,7 +58,8 @@ class SecondMemberTouchFailover : Component {
                                                            const FollowerUpdate& answer);
   /// Takes a moved touch back if the second member's answer is overdue, and otherwise schedules the next check.
   void check_timeout(Now now, PendingCall& call);
-  /// Leaves a touch that was refused, or moved in vain, to the first member.
+  /// Has a touch sent to the first member as an ordinary call. Called if a hurried touch is refused or loses its
+  /// member, or if the second member has not confirmed a moved touch.
   void take_back(Now now, PendingCall& call);
   /// Called with every call just before it leaves the table.
   void on_call_ended(const PendingCall& call);

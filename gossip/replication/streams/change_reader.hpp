@@ -40,7 +40,8 @@ class ChangeReader : Component {
   /// Returns a shared batch for `link` that begins at `from`, or null. Batches are used in order, so the search
   /// begins at the index `next`, and advances it.
   [[nodiscard]] Batch* find_shared(const Link& link, const crdt::RingCursor& from, std::size_t& next);
-  /// Moves `batch` among the shared batches, if there is room. Returns the batch wherever it then is.
+  /// Keeps `batch` for other links to reuse, and returns the kept batch. If sharing is off or the list is full,
+  /// returns `batch` itself.
   [[nodiscard]] Batch& share(Batch& batch);
 
  private:
