@@ -150,3 +150,15 @@ TEST_CASE("own clock: a slow node whose only seed is a balancer meets enough pee
   CHECK_FALSE(first.engine->gauges().clock_is_wrong);
   CHECK_FALSE(second.engine->gauges().clock_is_wrong);
 }
+
+TEST_CASE("own clock: two seeds are enough to quarantine a node whose clock is an hour wrong", "[skew]") {
+  Wires wires;
+  auto& first = wires.add();
+  auto& second = wires.add(joining({&first}));
+  first.wall_offset = second.wall_offset = GENERATE(hour, -hour);
+  wires.run(5s);
+  auto& wrong = wires.add(joining({&first, &second}));
+  CHECK(wires.run_until([&] { return wrong.engine->gauges().clock_is_wrong; }, 60s));
+  CHECK_FALSE(first.engine->gauges().clock_is_wrong);
+  CHECK_FALSE(second.engine->gauges().clock_is_wrong);
+}
