@@ -137,6 +137,8 @@ bool EngineStore::list_to_save(ScanPoint& at, WallMs wall, std::vector<SavedSlot
   });
 }
 
+void EngineStore::allow_restored_excess() { defer_evictions(options_.capacity_bytes, WallMs{}); }
+
 Applied EngineStore::restore(const Incoming& record, AdmittedHlc admitted, SavedUse use, WallMs wall) {
   const Applied applied =
       apply(record, admitted, {.provenance = Provenance::restored, .is_missed = true}, wall);
@@ -152,7 +154,9 @@ Applied EngineStore::restore(const Incoming& record, AdmittedHlc admitted, Saved
   return applied;
 }
 
-void EngineStore::end_restore(std::uint32_t recent_age) {
+void EngineStore::end_restore(std::uint32_t recent_age, WallMs excess_due_at) {
+  defer_evictions(0, WallMs{});  // So that `excess_bytes` shows how much of the allowance was used.
+  defer_evictions(excess_bytes(), excess_due_at);
   const auto span = std::min(static_cast<std::uint32_t>(recent_age / shards_.size()), ticks::age_max);
   each_shard([&](Shard& shard) { shard.evictor().cold().backdate(Evictor::first_tick, span); });
 }

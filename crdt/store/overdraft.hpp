@@ -1,22 +1,31 @@
-// crdt/store/overdraft.hpp – memory that a store still has to free for large values. Thread-safe.
+// crdt/store/overdraft.hpp – memory that a store still has to free. Thread-safe.
 //
 // A value of 1 MiB displaces thousands of small entries, which takes milliseconds. So its write may leave
 // some of those entries to later writes and sweeps. Until then they count as outside the capacity, like
 // evicted entries that a reader still sees. A small write does the same while it searches for a large victim.
+//
+// A restored store can need more memory than the store that saved, because tables grow in steps. It does not know
+// yet which of its values the neighbours hold too, so that part of the overdraft is *deferred*, and not repaid.
 #pragma once
 
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
 
+#include "crdt/stamp.hpp"
+
 namespace geolru::crdt {
 
 class Overdraft {
  public:
+  /// Returns the bytes that are due for repayment.
   [[nodiscard]] std::size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
+  /// Like `bytes`, but includes the deferred bytes.
+  [[nodiscard]] std::size_t total() const { return bytes() + deferred(); }
 
-  /// Adds up to `wanted` bytes, as long as the overdraft stays within `limit`. Returns the bytes added.
+  /// Adds up to `wanted` bytes, as long as the total stays within `limit`. Returns the bytes added.
   std::size_t draw(std::size_t wanted, std::size_t limit) {
+    limit -= std::min(limit, deferred());
     std::size_t before = bytes(), added = 0;
     do {
       added = std::min(wanted, limit - std::min(limit, before));
@@ -32,8 +41,23 @@ class Overdraft {
     return std::min(before, wanted);
   }
 
+  /// Sets the deferred bytes, and the time from which they are due. Must not overlap `release_deferred`.
+  void defer(std::size_t bytes, WallMs until) {
+    deferred_ = bytes;
+    deferred_until_ = until;
+  }
+  /// Makes the deferred bytes due if their time has come. Calls must not overlap.
+  void release_deferred(WallMs now) {
+    if (deferred() == 0 || now < deferred_until_) return;
+    bytes_ += deferred();
+    deferred_ = 0;
+  }
+
  private:
-  std::atomic<std::size_t> bytes_{0};
+  [[nodiscard]] std::size_t deferred() const { return deferred_.load(std::memory_order_relaxed); }
+
+  std::atomic<std::size_t> bytes_{0}, deferred_{0};
+  WallMs deferred_until_{};
 };
 
 }  // namespace geolru::crdt

@@ -197,6 +197,7 @@ void StoreCore::sweep(std::size_t slots, WallMs wall) {
   swept_at_.store(wall, std::memory_order_relaxed);
   epochs_.reclaim_all();  // Also frees blocks that were retired by threads which are now idle.
   const Lock upkeep{upkeep_mutex_};
+  overdraft_.release_deferred(wall);
   if (const std::size_t repaid = overdraft_.repay(slots * repaid_per_slot_swept))
     evict_to_fit(evict_hand_.load(std::memory_order_relaxed) % shards_.size(), nullptr,
                  {.bytes = 2 * repaid});

@@ -95,7 +95,7 @@ StoreStats StoreCore::stats() {
   {
     const Lock upkeep{upkeep_mutex_};  // A sweep lowers the overdraft before it evicts for it.
     sum.bytes = bytes_.load(std::memory_order_relaxed);
-    overdrawn = overdraft_.bytes();
+    overdrawn = overdraft_.total();
   }
   sum.loans_refused = reserve_->loans_refused();
   sum.reserve_bytes = reserve_->taken();

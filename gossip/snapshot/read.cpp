@@ -244,9 +244,11 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const R
     // to have acknowledged any, so they may use the reserve, as they did before the close.
     store.keep_uncovered(std::make_shared<Stamps>(restored.state.watermarks));
     store.keep_unacknowledged(std::make_shared<Stamps>());
+    if (selection.takes_all()) store.allow_restored_excess();
   }
   while (in.next_block()) restore_block(in, store, selection, gc_horizons, closed, now);
-  store.end_restore(selection.recent_age());
+  // The neighbours may take that long to return with their own snapshots.
+  store.end_restore(selection.recent_age(), now + restart.max_age);
   if (!gc_horizons.empty()) store.adopt_gc_horizons(gc_horizons);
   return restored;
 }

@@ -353,6 +353,32 @@ TEST_CASE("snapshot: the order of use survives, and a smaller cache loads the mo
   CHECK(after.peek(after.hash(std::to_string(hot))));  // A skipped value leaves its version.
 }
 
+// Seed 741719707. The tables of a restored store can be larger than those of the store that saved.
+TEST_CASE("snapshot: a full member gets all its values back, and then evicts its neighbours' keys first",
+          "[snapshot]") {
+  const int writes = GENERATE(range(4'000, 8'000, 500));
+  CAPTURE(writes);
+  crdt::Store before{snapshot_store(0, 1 << 20), saver}, after{snapshot_store(0, 1 << 20), Origin{8}};
+  for (int i = 0; i < writes; ++i)
+    before.set(std::to_string(i), std::string(16 + i * 37 % 1'000, 'v'), 1h, saved_at - 1min);
+  restore_from(snapshot_of(before), after);
+  const RestartOptions restart;
+  for (int i = 0; i < 10; ++i) after.sweep(1'000, saved_at + restart.max_age);
+  CHECK(after.stats().live == before.stats().live);
+
+  const auto owners = std::make_shared<const crdt::Owners>(
+      std::vector<crdt::Owners::Member>{{Origin{8}}, {other_writer}}, Origin{8}, 1);
+  after.share_keys(owners);
+  for (int i = 0; i < 10; ++i) after.sweep(1'000, saved_at + restart.max_age + 1s);
+  CHECK(after.stats().live < before.stats().live);
+  int owned_and_lost = 0;
+  before.for_each([&](const crdt::Outgoing& held) {
+    if (held.block && owners->owns(held.meta.hash) && !after.ttl(held.block->key(), saved_at)) ++owned_and_lost;
+  });
+  CHECK(owned_and_lost == 0);
+  CHECK(after.check().empty());
+}
+
 TEST_CASE("snapshot: a hand-over after a restart tells large values in use from cold ones", "[snapshot]") {
   crdt::Store before{snapshot_store(0, 32 << 20), saver}, after{snapshot_store(0, 32 << 20), Origin{8}};
   for (int i = 0; i < 100; ++i) before.set(std::to_string(i), std::string(300'000, 'v'), 1h, saved_at);
