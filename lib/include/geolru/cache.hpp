@@ -186,7 +186,8 @@ class GEOLRU_API Cache {
   ///   - The member also drops the value if it cannot tell whether the key was erased after the set. That is
   ///     so if the member has no older value of the key, and has discarded stubs that are newer than the set.
   ///   - It can lose to a write that was made just before it, and to a value that was loaded later. It wins
-  ///     over a later `touch` or `increment` that another node applied to the key's old value.
+  ///     over a later `touch` or `increment` that another node applied to the key's old value. If it has
+  ///     lost its value, it also wins over a later save of a key in `session_keys`, and so ends that session.
   ///   - Until the follower has first connected, it stamps its sets with its own clock. If that clock is slow
   ///     by more than the TTL, the set has already expired when it arrives.
   WriteToken set(std::string_view key, std::string_view value);
@@ -462,6 +463,7 @@ class GEOLRU_API Cache {
   /// Waits until so many regions and neighbours have acknowledged the write, and with it every earlier write
   /// of the same cache. Returns false after `timeout` (zero or less: checks once), and at once if this cache
   /// is a local one; true at once if `wanted` is zero or the token names no write.
+  ///   - On a follower, it returns false at once for a write that had to be queued.
   ///   - Only members with a connection to this node can acknowledge. Another region counts once one of its
   ///     members has acknowledged; the others there have the write a hop later. A follower's own member does
   ///     not count as a neighbour.
