@@ -373,7 +373,8 @@ TEST_CASE("snapshot: a full member gets all its values back, and then evicts its
   CHECK(after.stats().live < before.stats().live);
   int owned_and_lost = 0;
   before.for_each([&](const crdt::Outgoing& held) {
-    if (held.block && owners->owns(held.meta.hash) && !after.ttl(held.block->key(), saved_at)) ++owned_and_lost;
+    if (held.block && owners->owns(held.meta.hash) && !after.ttl(held.block->key(), saved_at))
+      ++owned_and_lost;
   });
   CHECK(owned_and_lost == 0);
   CHECK(after.check().empty());
