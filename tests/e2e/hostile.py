@@ -103,7 +103,8 @@ def peak_mb(node):
 @case("hostile: values of 8 MiB from fifty peers at once take little more memory than the cache, and others are served",
       alone=True)
 def large_values_at_once(world):
-    a = world.node("a", "eu", flags=["--capacity-bytes", "64MiB"])
+    # Even a small quarantine of AddressSanitizer keeps whole freed values, which would count as the node's memory.
+    a = world.node("a", "eu", flags=["--capacity-bytes", "64MiB"], prefix=["env", "ASAN_OPTIONS=quarantine_size_mb=0"])
     # Each in a region of its own and with nobody else to dial, so that all values go to one node.
     crowd = [world.node(f"peer{n}", f"far{n}", seeds=[a], listen=None, flags=["--capacity-bytes", "16MiB"])
              for n in range(50)]
