@@ -5,7 +5,8 @@
 // evicted entries that a reader still sees. A small write does the same while it searches for a large victim.
 //
 // A restored store can need more memory than the store that saved, because tables grow in steps. It does not know
-// yet which of its values the neighbours hold too, so that part of the overdraft is *deferred*, and not repaid.
+// yet which of its values the neighbours hold too, so that part of the overdraft is *deferred*: nothing is
+// evicted for it until a given time.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +19,7 @@ namespace geolru::crdt {
 
 class Overdraft {
  public:
-  /// Returns the bytes that are due for repayment.
+  /// Returns the bytes beyond the capacity that the next writes and sweeps must free.
   [[nodiscard]] std::size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
   /// Like `bytes`, but includes the deferred bytes.
   [[nodiscard]] std::size_t total() const { return bytes() + deferred(); }
@@ -41,12 +42,13 @@ class Overdraft {
     return std::min(before, wanted);
   }
 
-  /// Sets the deferred bytes, and the time from which they are due. Must not overlap `release_deferred`.
+  /// Allows `bytes` beyond the capacity until the time `until`, in place of any earlier deferral. Must not run
+  /// concurrently with itself or with `release_deferred`.
   void defer(std::size_t bytes, WallMs until) {
     deferred_ = bytes;
     deferred_until_ = until;
   }
-  /// Makes the deferred bytes due if their time has come. Calls must not overlap.
+  /// Once the deferral has ended, adds its bytes to those that must be freed. Must not run concurrently with itself.
   void release_deferred(WallMs now) {
     if (deferred() == 0 || now < deferred_until_) return;
     bytes_ += deferred();
