@@ -6,7 +6,7 @@
 //
 // A restored store can need more memory than the store that saved, because tables grow in steps. It does not know
 // yet which of its values the neighbours hold too, so that part of the overdraft is *deferred*: nothing is
-// evicted for it until a given time.
+// evicted for it until a given time, or until a write needs the overdraft.
 #pragma once
 
 #include <algorithm>
@@ -25,12 +25,14 @@ class Overdraft {
   [[nodiscard]] std::size_t total() const { return bytes() + deferred(); }
 
   /// Adds up to `wanted` bytes, as long as the total stays within `limit`. Returns the bytes added.
+  /// If that is less than `wanted`, the deferral ends, so that later writes find the whole overdraft.
   std::size_t draw(std::size_t wanted, std::size_t limit) {
     limit -= std::min(limit, deferred());
     std::size_t before = bytes(), added = 0;
     do {
       added = std::min(wanted, limit - std::min(limit, before));
     } while (!bytes_.compare_exchange_weak(before, before + added, std::memory_order_relaxed));
+    if (added < wanted) deferred_until_.store(WallMs{}, std::memory_order_relaxed);
     return added;
   }
   /// Subtracts up to `wanted` bytes, which the caller must then free. Returns the bytes subtracted.
@@ -50,7 +52,7 @@ class Overdraft {
   }
   /// Once the deferral has ended, adds its bytes to those that must be freed. Must not run concurrently with itself.
   void release_deferred(WallMs now) {
-    if (deferred() == 0 || now < deferred_until_) return;
+    if (deferred() == 0 || now < deferred_until_.load(std::memory_order_relaxed)) return;
     bytes_ += deferred();
     deferred_ = 0;
   }
@@ -59,7 +61,7 @@ class Overdraft {
   [[nodiscard]] std::size_t deferred() const { return deferred_.load(std::memory_order_relaxed); }
 
   std::atomic<std::size_t> bytes_{0}, deferred_{0};
-  WallMs deferred_until_{};
+  std::atomic<WallMs> deferred_until_{};
 };
 
 }  // namespace geolru::crdt

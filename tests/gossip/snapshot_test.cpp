@@ -380,6 +380,24 @@ TEST_CASE("snapshot: a full member gets all its values back, and then evicts its
   CHECK(after.check().empty());
 }
 
+TEST_CASE("snapshot: a restored member gives up its excess once a large write needs the overdraft",
+          "[snapshot]") {
+  const int writes = GENERATE(range(4'000, 8'000, 500));
+  CAPTURE(writes);
+  crdt::Store before{snapshot_store(0, 1 << 20), saver}, after{snapshot_store(0, 1 << 20), Origin{8}};
+  for (int i = 0; i < writes; ++i)
+    before.set(std::to_string(i), std::string(16 + i * 37 % 1'000, 'v'), 1h, saved_at - 1min);
+  restore_from(snapshot_of(before), after);
+  const RestartOptions restart;
+  after.set("large", std::string(100'000, 'v'), 1h, saved_at + restart.max_age);
+  for (int i = 0; i < 10; ++i) after.sweep(1'000, saved_at + restart.max_age);
+  const std::size_t live = after.stats().live;
+
+  for (int i = 0; i < 10; ++i) after.sweep(1'000, saved_at + restart.max_age + 1s);
+  CHECK(after.stats().live == live);
+  CHECK(after.check().empty());
+}
+
 TEST_CASE("snapshot: a hand-over after a restart tells large values in use from cold ones", "[snapshot]") {
   crdt::Store before{snapshot_store(0, 32 << 20), saver}, after{snapshot_store(0, 32 << 20), Origin{8}};
   for (int i = 0; i < 100; ++i) before.set(std::to_string(i), std::string(300'000, 'v'), 1h, saved_at);
