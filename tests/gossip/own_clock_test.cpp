@@ -133,20 +133,20 @@ TEST_CASE("own clock: this node is among its members, however far its clock has 
   }
 }
 
-TEST_CASE("own clock: a slow node whose only seed is a balancer meets enough peers to be quarantined",
+TEST_CASE("own clock: a wrong node whose only seed is a balancer meets enough peers to be quarantined",
           "[skew]") {
   const Address balancer = "10.1.1.1:7400";
   Wires wires;
   auto& first = wires.add();
   auto& second = wires.add(joining({&first}));
-  // The newcomer refuses the records of these members, and its own record has expired by their clocks.
-  first.wall_offset = second.wall_offset = hour;
+  // The slower side refuses the other's member records, and its own have expired by the other's clock.
+  first.wall_offset = second.wall_offset = GENERATE(hour, -hour);
   wires.run(5s);
   wires.balancers[balancer] = {&first, &second};
   Setup setup;
   setup.engine.seeds = {balancer};
-  auto& slow = wires.add(setup);
-  CHECK(wires.run_until([&] { return slow.engine->gauges().clock_is_wrong; }, 60s));
+  auto& wrong = wires.add(setup);
+  CHECK(wires.run_until([&] { return wrong.engine->gauges().clock_is_wrong; }, 60s));
   CHECK_FALSE(first.engine->gauges().clock_is_wrong);
   CHECK_FALSE(second.engine->gauges().clock_is_wrong);
 }
