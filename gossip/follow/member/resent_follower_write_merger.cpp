@@ -75,12 +75,7 @@ bool ResentFollowerWriteMerger::write_unanswered(Now now, crdt::Incoming set, Or
   if (!store_.clock().admit(meta.as_of, now.wall)) return false;
   if (meta.as_of.ms() + store_.options().longest_ttl() <= store_.clock().now(now.wall)) return true;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
-  // A set without its value does not name its key.
-  const std::string_view key = set.has_value || !held || !held->block ? set.key : held->block->key();
-  // Such a set follows only the rule of sessions. A later set of a row may hold an older row, so a miss is safer.
-  const bool has_rule = set.has_value
-                            ? store_.has_rule(key)
-                            : !key.empty() && store_.options().key_rules.of(key) == crdt::KeyRule::session;
+  const bool has_rule = set.has_value && store_.has_rule(set.key);
   // The sets of a key with a rule compete as of earlier times, so only their stamps show their order.
   if (const Hlc held_at = !held      ? Hlc{}
                           : has_rule ? held->meta.stamp.hlc
@@ -106,6 +101,8 @@ bool ResentFollowerWriteMerger::write_unanswered(Now now, crdt::Incoming set, Or
     if (made.meta) notices.made.push_back(*made.meta);
     return true;
   }
+  // A set without its value does not name its key.
+  const std::string_view key = set.has_value || !held || !held->block ? set.key : held->block->key();
   const bool may_be_kept = key.empty() || store_.options().key_rules.keeps(key);
   // The stamp need not be taken under the shard's lock, because watermarks are ticked by this same engine.
   meta.stamp = {store_.clock().tick(now.wall), store_.self()};

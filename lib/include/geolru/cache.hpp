@@ -187,9 +187,8 @@ class GEOLRU_API Cache {
   ///     so if the member has no older value of the key, and has discarded stubs that are newer than the set.
   ///   - It can lose to a write that was made just before it, and to a value that was loaded later. It wins
   ///     over a later `touch` or `increment` that another node applied to the key's old value.
-  ///   - For a key in `session_keys`, it loses to every later save or `touch` that the member knows. The
-  ///     exception is a set that has lost its value, if the member lacks the session's value too. That set
-  ///     ends the session. Every member has the values of `kept_keys`.
+  ///   - For a key in `session_keys` or `database_keys`, it loses to every later set or `touch` that the
+  ///     member knows. If it has lost its value, it can win over those instead, and so end a session.
   ///   - Until the follower has first connected, it stamps its sets with its own clock. If that clock is slow
   ///     by more than the TTL, the set has already expired when it arrives.
   WriteToken set(std::string_view key, std::string_view value);
