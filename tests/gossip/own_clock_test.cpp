@@ -139,7 +139,7 @@ TEST_CASE("own clock: a wrong node whose only seed is a balancer meets enough pe
   Wires wires;
   auto& first = wires.add();
   auto& second = wires.add(joining({&first}));
-  // The slower side refuses the other's member records, and its own have expired by the other's clock.
+  // Neither side learns the other's members from gossip: their records seem to be expired or from the future.
   first.wall_offset = second.wall_offset = GENERATE(hour, -hour);
   wires.run(5s);
   wires.balancers[balancer] = {&first, &second};

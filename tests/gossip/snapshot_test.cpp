@@ -353,16 +353,26 @@ TEST_CASE("snapshot: the order of use survives, and a smaller cache loads the mo
   CHECK(after.peek(after.hash(std::to_string(hot))));  // A skipped value leaves its version.
 }
 
+struct FullMember {
+  /// Fills `before` beyond its capacity, and restores its snapshot into `after`.
+  void restart_after(int writes) {
+    for (int i = 0; i < writes; ++i)
+      before.set(std::to_string(i), std::string(16 + i * 37 % 1'000, 'v'), 1h, saved_at - 1min);
+    restore_from(snapshot_of(before), after);
+  }
+
+  crdt::Store before{snapshot_store(0, 1 << 20), saver}, after{snapshot_store(0, 1 << 20), Origin{8}};
+  const RestartOptions restart;
+};
+
 // Seed 741719707. The tables of a restored store can be larger than those of the store that saved.
-TEST_CASE("snapshot: a full member gets all its values back, and then evicts its neighbours' keys first",
-          "[snapshot]") {
+TEST_CASE_METHOD(
+    FullMember,
+    "snapshot: a full member gets all its values back, and then evicts its neighbours' keys first",
+    "[snapshot]") {
   const int writes = GENERATE(range(4'000, 8'000, 500));
   CAPTURE(writes);
-  crdt::Store before{snapshot_store(0, 1 << 20), saver}, after{snapshot_store(0, 1 << 20), Origin{8}};
-  for (int i = 0; i < writes; ++i)
-    before.set(std::to_string(i), std::string(16 + i * 37 % 1'000, 'v'), 1h, saved_at - 1min);
-  restore_from(snapshot_of(before), after);
-  const RestartOptions restart;
+  restart_after(writes);
   for (int i = 0; i < 10; ++i) after.sweep(1'000, saved_at + restart.max_age);
   CHECK(after.stats().live == before.stats().live);
 
@@ -380,15 +390,12 @@ TEST_CASE("snapshot: a full member gets all its values back, and then evicts its
   CHECK(after.check().empty());
 }
 
-TEST_CASE("snapshot: a restored member gives up its excess once a large write needs the overdraft",
-          "[snapshot]") {
+TEST_CASE_METHOD(FullMember,
+                 "snapshot: a restored member gives up its excess once a large write needs the overdraft",
+                 "[snapshot]") {
   const int writes = GENERATE(range(4'000, 8'000, 500));
   CAPTURE(writes);
-  crdt::Store before{snapshot_store(0, 1 << 20), saver}, after{snapshot_store(0, 1 << 20), Origin{8}};
-  for (int i = 0; i < writes; ++i)
-    before.set(std::to_string(i), std::string(16 + i * 37 % 1'000, 'v'), 1h, saved_at - 1min);
-  restore_from(snapshot_of(before), after);
-  const RestartOptions restart;
+  restart_after(writes);
   after.set("large", std::string(100'000, 'v'), 1h, saved_at + restart.max_age);
   for (int i = 0; i < 10; ++i) after.sweep(1'000, saved_at + restart.max_age);
   const std::size_t live = after.stats().live;
