@@ -127,10 +127,7 @@ Amendment plan_session_set(const EntryPlan& wish, const KeyPast& past, bool is_r
   }
   if (past.unknown_up_to.is_zero()) return ordinary;
   // This node may have forgotten the session, so the set must still lose to a logout that is on its way.
-  Ms backdating = std::min(write_late_after, rules.max_ttl / 2);
-  // The caller's copy rules out a login, so the set is dated back as far as a full renewal would be.
-  if (past.has_copy_at_caller) backdating = std::max(backdating, rules.max_ttl / 16);
-  const Hlc recently = Hlc::at(rules.now - backdating);
+  const Hlc recently = Hlc::at(rules.now - std::min(write_late_after, rules.max_ttl / 2));
   const Hlc as_of = load_time_after(std::max({held.as_of, past.group_erased, past.unknown_up_to, recently}));
   return backdated(as_of, lifetime_from(as_of, wish, rules), wish, rules.now);
 }

@@ -103,8 +103,6 @@ struct KeyPast {
   std::optional<Meta> held = std::nullopt;
   bool is_doubtful = false;        ///< An unknown write may have replaced `held`.
   WallMs came_by = WallMs::max();  ///< `held` arrived at this time or earlier.
-  /// The caller is a follower that still serves the key. Its set is no login, even if this node has forgotten the key.
-  bool has_copy_at_caller = false;
 };
 
 /// Both plan the record of a set that would be `wish` as an ordinary write at `rules.now`.

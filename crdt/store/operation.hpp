@@ -46,9 +46,7 @@ struct Operation {
   std::optional<Version> lost = std::nullopt;
   /// If set, the entry expires at exactly this time instead of after `ttl`.
   std::optional<WallMs> expires = std::nullopt;
-  /// The erase of a session is no logout, and competes like a set of that session. On a follower's plain set, this
-  /// says that the follower has a copy of the key; see `KeyPast::has_copy_at_caller`.
-  bool is_save = false;
+  bool is_save = false;  ///< The erase of a session is no logout, and competes like a set of that session.
 
   /// Returns true if the operation replaces or erases the entry, whatever it is.
   [[nodiscard]] bool is_blind() const {
@@ -75,7 +73,6 @@ struct Execution {
   std::optional<Hlc> stamp_by = std::nullopt;
   /// The time of a set that a follower repeats, from which its TTL and its key's rule count.
   std::optional<Hlc> made_at = std::nullopt;
-  bool has_copy_at_caller = false;  ///< See KeyPast.
 };
 
 /// Identifies an atomic call or a confirmation. The calling node chooses a locally unique id.

@@ -134,7 +134,6 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
       // An erase names no tags, so only its entry shows the key's database.
       const Tags tags = is_save && seen.entry ? seen.entry->attributes().tags() : operation.entry.tags;
       seen.past = past_of(shard, key, rule, tags, erases);
-      seen.past->has_copy_at_caller = how.has_copy_at_caller;
     }
     // The caller of an update cannot see a hidden entry, and so expects none.
     const bool is_hidden = seen.past && how.lacks_nothing && operation.condition == Condition::unchanged &&

@@ -30,8 +30,7 @@ namespace geolru::crdt {
                                                    WallMs wall, const EntryOptions* entry,
                                                    const Expected* expected) {
   Operation set{.key = key, .action = Operation::Action::set, .value = value, .ttl = ttl};
-  Execution how{.lacks_nothing = true,
-                .has_copy_at_caller = expected != nullptr && expected->has_copy_at_caller};
+  Execution how{.lacks_nothing = true};
   if (entry != nullptr) set.entry = *entry;
   if (expected != nullptr && !(how.stamp_by = expected->stamp_by)) {
     set.condition = Operation::Condition::unchanged;

@@ -472,7 +472,7 @@ struct DecideRequest {
   largeBytes @18 :UInt32; # The size of a large value, of which `value` is the part at `offset`; otherwise 0.
   offset @19 :UInt32;
 
-  isSave @20 :Bool;  # Since protocol 10. The erase of a session is no logout. From 13, a follower's set is no login.
+  isSave @20 :Bool;  # Since protocol 10. The erase of a session is no logout.
 }
 
 struct DecideAnswer {

@@ -166,46 +166,6 @@ TEST_CASE_METHOD(ForgetfulPair, "rules: the set of a forgotten session loses to 
   CHECK(wires.get(other, "session") == "-");
 }
 
-// Seed 108106728.
-TEST_CASE("sessions: a follower's save loses to a logout, even if its member has forgotten the session",
-          "[rules]") {
-  Setup serving = ForgetfulPair::with_rules();
-  serving.engine.serves_followers = true;
-  serving.store.capacity_entries = 20;
-  serving.store.max_ttl = 1h;
-  Setup following;
-  following.engine.follows = true;
-  following.store.max_ttl = 1h;
-  Wires wires;
-  Wires::Node& member = wires.add(serving);
-  Wires::Node& follower = wires.add(joining({&member}, following), Wires::Listens::no);
-  wires.run(3s);
-  Wires::Node& other = wires.add(joining({&member}, serving));
-  wires.run(3s);
-  wires.set(member, "session", "in");
-  const bool has_copy = GENERATE(true, false);
-  if (has_copy) wires.fetch(follower, "session");
-  wires.run(1s);
-  for (int i = 0; i < 600 && member.store->peek(member.store->hash("session")); ++i, wires.run(100ms))
-    wires.set(member, std::to_string(i), "page");
-  REQUIRE_FALSE(member.store->peek(member.store->hash("session")));
-  REQUIRE(wires.get(follower, "session") == (has_copy ? "in" : "-"));
-
-  wires.cut(member, other);
-  const bool logs_out = GENERATE(true, false);
-  if (logs_out) wires.erase(other, "session");
-  wires.run(20s);
-  const CallRequest set{.id = CallId{1'000}, .operation = {.key = "session", .value = "saved", .ttl = 10min}};
-  wires.act(follower,
-            [&](Engine& engine, Now at) { as_follower(engine).delegate(at, set, forwarded::Set{}); });
-  wires.run(1s);
-  wires.heal();
-  wires.run(40s);
-  // Without a copy, the set is a new login.
-  for (Wires::Node* node : {&member, &other})
-    CHECK(wires.get(*node, "session") == (has_copy && logs_out ? "-" : "saved"));
-}
-
 TEST_CASE("sessions: a save beats a later touch, and a logout beats both", "[rules]") {
   Setup setup = roomy();
   setup.store.max_ttl = 160s;

@@ -142,9 +142,8 @@ void FollowerCallServer::write(Now now, Follower& follower, const FollowerCall& 
   FollowerUpdate update{.id = call.id, .outcome = Outcome::written};
   timers_.now(Timer::pump);
   if (is<forwarded::Set>(call.forwarded)) {
-    const auto written =
-        caller_store_.set_if({.stamp_by = call.time, .has_copy_at_caller = operation.is_save}, operation.key,
-                             operation.value, operation.ttl, now.wall, operation.entry);
+    const auto written = caller_store_.set_if({.stamp_by = call.time}, operation.key, operation.value,
+                                              operation.ttl, now.wall, operation.entry);
     if (!written) return followers_.close(now, follower, came_too_late);
     update.notices.push_back(record_of(store_.hash(operation.key), *written));
   } else {
