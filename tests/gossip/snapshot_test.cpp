@@ -362,7 +362,7 @@ struct FullMember {
   }
 
   crdt::Store before{snapshot_store(0, 1 << 20), saver}, after{snapshot_store(0, 1 << 20), Origin{8}};
-  const RestartOptions restart;
+  const RestartOptions restart{};
 };
 
 // Seed 741719707. The tables of a restored store can be larger than those of the store that saved.
