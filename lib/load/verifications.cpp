@@ -19,6 +19,8 @@ std::optional<Verifications::Check> Verifications::try_begin(std::string_view ke
   };
   const Suspect* const seen = find(hash);
   if (!is_due(seen) || (seen == nullptr && !is_drawn(share))) return std::nullopt;
+  // The call returns the entry that it checks, and a copy that is in doubt may have been erased.
+  if (found == nullptr && port_.doubts_copies()) return std::nullopt;
   crdt::BlockRef held = found != nullptr ? crdt::BlockRef::share(found) : store_.get_held(key, now);
   if (!held) return std::nullopt;  // The key stays a suspect, since the call may yet find it on another node.
 
