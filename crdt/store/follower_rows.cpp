@@ -28,6 +28,11 @@ void FollowerRows::add(KeyHash hash, Holder holder, const Stamp& held) {
   ++count;
 }
 
+bool FollowerRows::has(KeyHash hash, Holder holder) {
+  const Lock lock{mutex_};
+  return rows_.contains({hash, holder});
+}
+
 void FollowerRows::withdraw(Holder holder, const Stamp& stamp) {
   const Lock lock{mutex_};
   std::erase_if(notices_.stubs,

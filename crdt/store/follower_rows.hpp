@@ -34,6 +34,8 @@ class FollowerRows {
   /// Records that `holder` has the key. Must be called before the key is read for that follower. `held` is
   /// the stamp of the key's current write, whose duplicate does not invalidate the follower's value.
   void add(KeyHash hash, Holder holder, const Stamp& held);
+  /// Returns true if no record of the key has come since `holder` read it.
+  [[nodiscard]] bool has(KeyHash hash, Holder holder);
   /// Withdraws the queued notice that tells `holder` of the write `stamp`, which an answer will carry.
   void withdraw(Holder holder, const Stamp& stamp);
   /// Frees some rows of followers that have left.

@@ -73,6 +73,8 @@ struct Execution {
   std::optional<Hlc> stamp_by = std::nullopt;
   /// The time of a set that a follower repeats, from which its TTL and its key's rule count.
   std::optional<Hlc> made_at = std::nullopt;
+  /// The version of the key's last record, if the caller knows it. It counts only if this node has forgotten the key.
+  Hlc last_version = {};
 };
 
 /// Identifies an atomic call or a confirmation. The calling node chooses a locally unique id.

@@ -90,14 +90,20 @@ StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const B
 
 /// The shard must be locked.
 KeyPast StoreCore::past_of(Shard& shard, const LookupKey& key, KeyRule rule, const Tags& tags,
-                           const TagErases& erases) const {
+                           const TagErases& erases, Hlc last_version) const {
   KeyPast past{
       .rule = rule,
       .group_erased = std::max({shard.cleared().as_of, erased_tags_.erased_at(tags), erases.latest}),
       .unknown_up_to = std::max(options_.replicated ? gc_floor_.highest() : Hlc{}, shard.withheld_up_to()),
       .late_news_at = late_news_at_.load(std::memory_order_relaxed)};
   const Known known = shard.find(key);
-  if (!known) return past;
+  if (!known) {
+    // The caller's version replaces a forgotten session's record, so that a save does not count as a new login.
+    const bool is_certain = last_version > erases.unknown_up_to && !shard.withholds(last_version);
+    if (rule == KeyRule::session && is_certain && gc_floor_.covers(last_version))
+      past.held = Meta{.as_of = last_version, .ttl_ms = static_cast<std::uint32_t>(options_.max_ttl.count())};
+    return past;
+  }
   past.held = shard.meta_of(key, known);
   // A forgotten erase would end the new value on the nodes that remember it, unless an entry has outlived it.
   const bool may_be_erased = past.held->as_of <= erases.unknown_up_to &&
@@ -133,7 +139,7 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
     if (is_save || (is_set && rule != KeyRule::none)) {
       // An erase names no tags, so only its entry shows the key's database.
       const Tags tags = is_save && seen.entry ? seen.entry->attributes().tags() : operation.entry.tags;
-      seen.past = past_of(shard, key, rule, tags, erases);
+      seen.past = past_of(shard, key, rule, tags, erases, how.last_version);
     }
     // The caller of an update cannot see a hidden entry, and so expects none.
     const bool is_hidden = seen.past && how.lacks_nothing && operation.condition == Condition::unchanged &&
@@ -248,7 +254,7 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
          erased_tags_.may_be_erased_since(before, Attributes{record.attributes}, *planned.as_of)))
       return std::nullopt;
     // A write of the key may have come and been forgotten since the plan.
-    if (seen.past && !seen.meta && planned.as_of && may_lack_keys() && gc_floor_.covers(*planned.as_of))
+    if (seen.past && !seen.past->held && planned.as_of && may_lack_keys() && gc_floor_.covers(*planned.as_of))
       return std::nullopt;
     if (planned.as_of) clock_.lift(*planned.as_of);
     const bool holds_load =

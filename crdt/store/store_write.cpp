@@ -32,6 +32,7 @@ namespace geolru::crdt {
   Operation set{.key = key, .action = Operation::Action::set, .value = value, .ttl = ttl};
   Execution how{.lacks_nothing = true};
   if (entry != nullptr) set.entry = *entry;
+  if (expected != nullptr) how.last_version = expected->last_version;
   if (expected != nullptr && !(how.stamp_by = expected->stamp_by)) {
     set.condition = Operation::Condition::unchanged;
     set.seen = identify_entry(expected->entry);

@@ -166,6 +166,82 @@ TEST_CASE_METHOD(ForgetfulPair, "rules: the set of a forgotten session loses to 
   CHECK(wires.get(other, "session") == "-");
 }
 
+/// Two regions whose members have forgotten a session, of which a follower still has a copy.
+struct ForgottenSession {
+  struct Side {
+    Wires::Node& member;
+    Wires::Node& follower;
+  };
+
+  Side add_side(const std::vector<Wires::Node*>& seeds) {
+    Setup serving = ForgetfulPair::with_rules();
+    serving.engine.serves_followers = true;
+    serving.store.capacity_entries = 20;
+    serving.store.max_ttl = 1h;
+    Setup following;
+    following.engine.follows = true;
+    following.store.max_ttl = 1h;
+    serving.engine.region = following.engine.region = seeds.empty() ? "eu" : "us";
+    Wires::Node& member = wires.add(seeds.empty() ? serving : joining({seeds.front()}, serving));
+    Wires::Node& follower = wires.add(joining({&member}, following), Wires::Listens::no);
+    wires.run(3s);
+    return {member, follower};
+  }
+
+  /// Logs in, lets these followers read the session, and partitions the regions once both have forgotten it.
+  void forget_after_reads_at(const std::vector<const Side*>& readers) {
+    wires.set(eu.member, "session", "in");
+    wires.run(1s);
+    for (const Side* side : readers) wires.fetch(side->follower, "session");
+    const auto is_known = [](const Side& side) {
+      return side.member.store->peek(side.member.store->hash("session")).has_value();
+    };
+    for (int i = 0; i < 600 && (is_known(eu) || is_known(us)); ++i, wires.run(100ms))
+      wires.set((i % 2 == 0 ? eu : us).member, std::to_string(i), "page");
+    REQUIRE_FALSE((is_known(eu) || is_known(us)));
+    for (const Side* side : readers) REQUIRE(wires.get(side->follower, "session") == "in");
+    wires.cut(eu.member, us.member);
+  }
+
+  void save_later(const Side& side, std::string_view value) {
+    wires.run(10s);
+    const CallRequest set{.id = CallId{1'000}, .operation = {.key = "session", .value = value, .ttl = 10min}};
+    wires.act(side.follower,
+              [&](Engine& engine, Now at) { as_follower(engine).delegate(at, set, forwarded::Set{}); });
+    wires.run(1s);
+  }
+
+  void check_after_heal(std::string_view expected) {
+    wires.heal();
+    wires.run(40s);
+    for (const Side* side : {&eu, &us}) CHECK(wires.get(side->member, "session") == expected);
+  }
+
+  Wires wires;
+  const Side eu = add_side({}), us = add_side({&eu.member});
+};
+
+// Seed 108106728.
+TEST_CASE_METHOD(ForgottenSession, "sessions: a follower's save of a forgotten session loses to a logout",
+                 "[rules]") {
+  const bool has_copy = GENERATE(true, false), logs_out = GENERATE(true, false);
+  CAPTURE(has_copy, logs_out);
+  forget_after_reads_at({has_copy ? &eu : &us});
+  if (logs_out) wires.erase(us.member, "session");
+  save_later(eu, "saved");
+  // Without a copy, the set is a new login.
+  check_after_heal(has_copy && logs_out ? "-" : "saved");
+}
+
+TEST_CASE_METHOD(ForgottenSession, "sessions: the later of two saves of a forgotten session wins",
+                 "[rules]") {
+  const bool is_eu_first = GENERATE(true, false);
+  forget_after_reads_at({&eu, &us});
+  save_later(is_eu_first ? eu : us, "earlier");
+  save_later(is_eu_first ? us : eu, "later");
+  check_after_heal("later");
+}
+
 TEST_CASE("sessions: a save beats a later touch, and a logout beats both", "[rules]") {
   Setup setup = roomy();
   setup.store.max_ttl = 160s;

@@ -203,6 +203,10 @@ std::optional<crdt::Outgoing> MemberSideFollowerLinks::watch(Now now, Follower& 
   return stub;
 }
 
+bool MemberSideFollowerLinks::is_watched(const Follower& follower, crdt::KeyHash hash) {
+  return store_.follower_rows().has(hash, holder_of(follower));
+}
+
 /// The answer replaces the follower's old copy, so the follower needs no notice, and sends no
 /// acknowledgement. If another thread has written the key since, the notice stays: that write's confirmation
 /// must wait for it.
