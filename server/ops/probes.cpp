@@ -144,8 +144,8 @@ Probes::Readiness Probes::readiness(const Probed* node) const {
     return {{MHD_HTTP_SERVICE_UNAVAILABLE, "starting\n" + load_progress_}};
   }
   const Health health = node->cache.health();
-  // The event loop notices the end of the joining a moment later, and answers LOADING until then.
-  const bool serves = health.warm && (health.joining || node->metrics.loading.get() == 0);
+  // A warm member may still answer LOADING, for example while it waits for the confirmation of its snapshot.
+  const bool serves = health.warm && node->metrics.loading.get() == 0;
   Answer answer = serves ? Answer{MHD_HTTP_OK, "ready\n"} : Answer{MHD_HTTP_SERVICE_UNAVAILABLE, "joining\n"};
   if (health.ready && !health.warm && has_problem(health, "refused")) answer.body = "refused\n";
   if (health.ready && has_problem(health, "region_changed")) answer.body = "region changed\n";

@@ -119,6 +119,27 @@ def test_a_withheld_key_is_unavailable_and_other_keys_work(world):
         assert client("HLEN", "cart") == 1
 
 
+def test_a_server_that_waits_for_a_late_member_is_not_ready_while_it_answers_loading(world):
+    with reserved_port() as one, reserved_port() as two, reserved_port() as three:
+        servers = [world.start(*FLAGS, "--listen", f"127.0.0.1:{own}", "--seed", f"127.0.0.1:{seed}",
+                               "--snapshot-dir", world.folder / str(own), "--connect-timeout", "2s")
+                   for own, seed in [(one, two), (two, one), (three, one)]]
+        for server in servers:
+            server.wait_for_links(2)
+            eventually(lambda: server.http("/readyz")[0] == 200, "readiness")
+            assert server.connect()("SET", "page", "old") == "OK"
+        for server in servers:
+            server.stop()
+        first, second, _ = servers
+        first.start()
+        eventually(lambda: first.connect()("SET", "row", "new") == "OK", "a write to copy")
+        with first.frozen():  # The second server's copy begins late, so its joining outlasts the timeout.
+            second.start()
+            time.sleep(1)
+        eventually(lambda: second.http("/readyz")[0] == 200, "readiness")
+        assert second.connect()("SET", "page", "new") == "OK"
+
+
 def test_after_a_cut_linked_servers_publish_last_and_abandoned_sets_are_dropped(world):
     hosts = "127.0.1.1", "127.0.1.2", "127.0.2.1"
     with contextlib.closing(Network()) as network:
