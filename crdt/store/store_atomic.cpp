@@ -99,8 +99,9 @@ KeyPast StoreCore::past_of(Shard& shard, const LookupKey& key, KeyRule rule, con
   const Known known = shard.find(key);
   if (!known) {
     // The caller's version replaces a forgotten session's record, so that a save does not count as a new login.
-    const bool is_certain = last_version > erases.unknown_up_to && !shard.withholds(last_version);
-    if (rule == KeyRule::session && is_certain && gc_floor_.covers(last_version))
+    // After an erase of one of its tags, it does count as one, because the copy may never have had that tag.
+    const Hlc doubtful_up_to = std::max({past.group_erased, erases.unknown_up_to, shard.withheld_up_to()});
+    if (rule == KeyRule::session && last_version > doubtful_up_to && gc_floor_.covers(last_version))
       past.held = Meta{.as_of = last_version, .ttl_ms = static_cast<std::uint32_t>(options_.max_ttl.count())};
     return past;
   }

@@ -203,9 +203,9 @@ struct ForgottenSession {
     wires.cut(eu.member, us.member);
   }
 
-  void save_later(const Side& side, std::string_view value) {
-    wires.run(10s);
-    const CallRequest set{.id = CallId{1'000}, .operation = {.key = "session", .value = value, .ttl = 10min}};
+  void save(const Side& side, std::string_view value, const geolru::crdt::EntryOptions& entry = {}) {
+    const CallRequest set{.id = CallId{1'000},
+                          .operation = {.key = "session", .value = value, .ttl = 10min, .entry = entry}};
     wires.act(side.follower,
               [&](Engine& engine, Now at) { as_follower(engine).delegate(at, set, forwarded::Set{}); });
     wires.run(1s);
@@ -228,7 +228,8 @@ TEST_CASE_METHOD(ForgottenSession, "sessions: a follower's save of a forgotten s
   CAPTURE(has_copy, logs_out);
   forget_after_reads_at({has_copy ? &eu : &us});
   if (logs_out) wires.erase(us.member, "session");
-  save_later(eu, "saved");
+  wires.run(10s);
+  save(eu, "saved");
   // Without a copy, the set is a new login.
   check_after_heal(has_copy && logs_out ? "-" : "saved");
 }
@@ -237,9 +238,22 @@ TEST_CASE_METHOD(ForgottenSession, "sessions: the later of two saves of a forgot
                  "[rules]") {
   const bool is_eu_first = GENERATE(true, false);
   forget_after_reads_at({&eu, &us});
-  save_later(is_eu_first ? eu : us, "earlier");
-  save_later(is_eu_first ? us : eu, "later");
+  wires.run(10s);
+  save(is_eu_first ? eu : us, "earlier");
+  wires.run(10s);
+  save(is_eu_first ? us : eu, "later");
   check_after_heal("later");
+}
+
+TEST_CASE_METHOD(ForgottenSession, "sessions: a forgotten session can gain a tag that has just been erased",
+                 "[rules]") {
+  forget_after_reads_at({&eu});
+  geolru::crdt::EntryOptions entry;
+  entry.tags.add(eu.member.store->tag("user"));
+  eu.member.store->erase_tag(eu.member.store->tag("user"), wires.wall(eu.member));
+  wires.run(1s);
+  save(eu, "saved", entry);
+  check_after_heal("saved");
 }
 
 TEST_CASE("sessions: a save beats a later touch, and a logout beats both", "[rules]") {
