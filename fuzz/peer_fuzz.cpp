@@ -336,7 +336,7 @@ class Siege {
     using enum forwarded::Load::Mode;
     const std::array<ForwardedCall, 15> calls{
         forwarded::Decide{},
-        forwarded::Set{source ? Hlc::at(*source) : Hlc{}},
+        forwarded::Set{},
         forwarded::Erase{{hash}},
         forwarded::Read{true, KeyKind{small}},
         forwarded::Read{false, KeyKind{small}, FetchPurpose{detail}},

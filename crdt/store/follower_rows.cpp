@@ -19,18 +19,27 @@ void FollowerRows::remove_holder(Holder holder) {
 void FollowerRows::add(KeyHash hash, Holder holder, const Stamp& held) {
   const Lock lock{mutex_};
   std::size_t& count = counts_.at(holder);
-  if (rows_.contains({hash, holder})) return;
+  if (const auto row = rows_.find({hash, holder}); row != rows_.end()) {
+    row->second.version = {};
+    return;
+  }
   while (rows_.size() >= rows_max_ || count >= rows_max_ / 2) {
     const auto row = advance_hand();
     if (rows_.size() >= rows_max_ || row->first.second == holder) drop(row, {.hash = row->first.first});
   }
-  rows_.emplace(std::pair{hash, holder}, held);
+  rows_.emplace(std::pair{hash, holder}, Row{held});
   ++count;
 }
 
-bool FollowerRows::has(KeyHash hash, Holder holder) {
+void FollowerRows::set_version(KeyHash hash, Holder holder, Hlc as_of) {
   const Lock lock{mutex_};
-  return rows_.contains({hash, holder});
+  if (const auto row = rows_.find({hash, holder}); row != rows_.end()) row->second.version = as_of;
+}
+
+Hlc FollowerRows::version(KeyHash hash, Holder holder) {
+  const Lock lock{mutex_};
+  const auto row = rows_.find({hash, holder});
+  return row != rows_.end() ? row->second.version : Hlc{};
 }
 
 void FollowerRows::withdraw(Holder holder, const Stamp& stamp) {
@@ -59,7 +68,7 @@ void FollowerRows::notify(const Meta& meta) noexcept {
   if (meta.hash == clear_hash || is_tag_erase(meta)) queue(everyone, meta);
   for (auto row = rows_.lower_bound({meta.hash, everyone});
        row != rows_.end() && row->first.first == meta.hash;)
-    row = row->second == meta.stamp && !meta.stamp.hlc.is_zero() ? std::next(row) : drop(row, meta);
+    row = row->second.held == meta.stamp && !meta.stamp.hlc.is_zero() ? std::next(row) : drop(row, meta);
 }
 
 FollowerRows::Rows::iterator FollowerRows::drop(Rows::iterator row, const Meta& stub) noexcept {

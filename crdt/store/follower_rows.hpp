@@ -34,8 +34,10 @@ class FollowerRows {
   /// Records that `holder` has the key. Must be called before the key is read for that follower. `held` is
   /// the stamp of the key's current write, whose duplicate does not invalidate the follower's value.
   void add(KeyHash hash, Holder holder, const Stamp& held);
-  /// Returns true if no record of the key has come since `holder` read it.
-  [[nodiscard]] bool has(KeyHash hash, Holder holder);
+  /// Notes the version of the value that `holder` gets after `add`. Does nothing if the row is gone by now.
+  void set_version(KeyHash hash, Holder holder, Hlc as_of);
+  /// Returns that version, or zero if the key has been written since, or `holder` has read it again without a value.
+  [[nodiscard]] Hlc version(KeyHash hash, Holder holder);
   /// Withdraws the queued notice that tells `holder` of the write `stamp`, which an answer will carry.
   void withdraw(Holder holder, const Stamp& stamp);
   /// Frees some rows of followers that have left.
@@ -51,7 +53,11 @@ class FollowerRows {
   [[nodiscard]] Notices take_notices();
 
  private:
-  using Rows = std::map<std::pair<KeyHash, Holder>, Stamp>;
+  struct Row {
+    Stamp held;
+    Hlc version = {};
+  };
+  using Rows = std::map<std::pair<KeyHash, Holder>, Row>;
 
   [[gnu::noinline]] void notify(const Meta& meta) noexcept;
   void queue(Holder holder, const Meta& stub) noexcept REQUIRES(mutex_);

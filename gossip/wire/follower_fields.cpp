@@ -58,10 +58,7 @@ struct ForwardedCallFields {
   schema::FollowerCall::Builder to;
 
   Kind operator()(const forwarded::Decide&) { return Kind::decide; }
-  Kind operator()(const forwarded::Set& set) {
-    to.setNumber(set.copy_version.raw);
-    return Kind::set;
-  }
+  Kind operator()(const forwarded::Set&) { return Kind::set; }
   Kind operator()(const forwarded::Erase&) { return Kind::erase; }
   Kind operator()(const forwarded::Attach&) { return Kind::attach; }
   Kind operator()(const forwarded::Hits&) { return Kind::hits; }
@@ -107,7 +104,7 @@ ForwardedCall read_forwarded(schema::FollowerCall::Reader from, std::vector<crdt
   decoding::require(!hashes.empty() || (kind != Kind::erase && kind != Kind::look && kind != Kind::fetch),
                     "a wrong number of keys");
   if (kind == Kind::decide) return forwarded::Decide{};
-  if (kind == Kind::set) return forwarded::Set{Hlc{from.getNumber()}};
+  if (kind == Kind::set) return forwarded::Set{};
   if (kind == Kind::erase) return forwarded::Erase{std::move(hashes)};
   if (kind == Kind::look || kind == Kind::fetch)
     return forwarded::Read{kind == Kind::look, KeyKind{from.getNumber()},

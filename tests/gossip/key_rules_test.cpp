@@ -245,6 +245,18 @@ TEST_CASE_METHOD(ForgottenSession, "sessions: the later of two saves of a forgot
   check_after_heal("later");
 }
 
+TEST_CASE_METHOD(ForgottenSession, "sessions: a follower's set after a miss is a login", "[rules]") {
+  forget_after_reads_at({&eu});
+  wires.erase(us.member, "session");
+  wires.run(10s);
+  const CallRequest read{.id = CallId{999}, .operation = {.key = "session"}};
+  wires.act(eu.follower,
+            [&](Engine& engine, Now at) { as_follower(engine).delegate(at, read, forwarded::Load{}); });
+  wires.run(1s);
+  save(eu, "login");
+  check_after_heal("login");
+}
+
 TEST_CASE_METHOD(ForgottenSession, "sessions: a forgotten session can gain a tag that has just been erased",
                  "[rules]") {
   forget_after_reads_at({&eu});

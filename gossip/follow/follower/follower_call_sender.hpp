@@ -47,14 +47,7 @@ class FollowerCallSender : Component {
     FollowerCall message{call.id(), call.operation(), call.terms(), call.kind(), {}, call.hash()};
     if (!may_write(call.kind())) message.terms.timeout -= now.steady - call.began();
     if (is<forwarded::Load>(call.kind())) message.time = copies_.floor_of(call.key_hash(store_));
-    if (is<forwarded::Set>(call.kind()))
-      message.forwarded = forwarded::Set{version_of_copy(now, call.hash())};
     return message;
-  }
-
-  [[nodiscard]] Hlc version_of_copy(Now now, crdt::KeyHash hash) {
-    const std::optional<crdt::Outgoing> held = store_.peek(hash);
-    return held && store_.serves(*held, now.wall) && !held->block->is_absent() ? held->meta.as_of : Hlc{};
   }
 
   MemberAttachment& attachment_;

@@ -141,11 +141,10 @@ void FollowerCallServer::write(Now now, Follower& follower, const FollowerCall& 
   const crdt::OnBehalf on_behalf;
   FollowerUpdate update{.id = call.id, .outcome = Outcome::written};
   timers_.now(Timer::pump);
-  if (const auto* set = std::get_if<forwarded::Set>(&call.forwarded)) {
+  if (is<forwarded::Set>(call.forwarded)) {
     const crdt::KeyHash hash = store_.hash(operation.key);
-    const bool is_copy_current = !set->copy_version.is_zero() && followers_.is_watched(follower, hash);
     const auto written = caller_store_.set_if(
-        {.stamp_by = call.time, .last_version = is_copy_current ? set->copy_version : Hlc{}}, operation.key,
+        {.stamp_by = call.time, .last_version = followers_.version_read_by(follower, hash)}, operation.key,
         operation.value, operation.ttl, now.wall, operation.entry);
     if (!written) return followers_.close(now, follower, came_too_late);
     update.notices.push_back(record_of(hash, *written));

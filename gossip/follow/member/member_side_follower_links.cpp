@@ -203,8 +203,16 @@ std::optional<crdt::Outgoing> MemberSideFollowerLinks::watch(Now now, Follower& 
   return stub;
 }
 
-bool MemberSideFollowerLinks::is_watched(const Follower& follower, crdt::KeyHash hash) {
-  return store_.follower_rows().has(hash, holder_of(follower));
+/// An older member takes the save of a forgotten session for a login, which would beat this node's later saves. So
+/// this node does the same until all members are upgraded.
+Hlc MemberSideFollowerLinks::version_read_by(const Follower& follower, crdt::KeyHash hash) {
+  const Hlc version = store_.follower_rows().version(hash, holder_of(follower));
+  if (version.is_zero()) return {};
+  for (const Member* const member : cluster_.peers.running_members())
+    if (member->version < protocol_version_of_read_sessions) return {};
+  for (const auto& [name, region] : cluster_.absent_peers.regions())
+    if (region.since && region.version < protocol_version_of_read_sessions) return {};
+  return version;
 }
 
 /// The answer replaces the follower's old copy, so the follower needs no notice, and sends no
@@ -232,6 +240,9 @@ void MemberSideFollowerLinks::send(Now now, Follower& follower, FollowerUpdate u
   update.is_cut_off = awaits_release && is_cut_off(now);
   if (!update.is_cut_off) follower.released = update.released;
   if (record) update.record = crdt::as_incoming(record->meta, record->block.get());
+  if (update.has_row && record && record->block && !record->block->is_absent() &&
+      store_.options().key_rules.of(record->block->key()) == crdt::KeyRule::session)
+    store_.follower_rows().set_version(record->meta.hash, holder_of(follower), record->meta.as_of);
   follower.told_at = now.steady;
   transmit(now, follower, std::move(update));
 }

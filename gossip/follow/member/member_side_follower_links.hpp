@@ -86,8 +86,9 @@ class MemberSideFollowerLinks : Component {
   /// Subscribes the follower to the key's next change. Returns the key's record, which includes the value
   /// only if the value may be served.
   std::optional<crdt::Outgoing> watch(Now now, Follower& follower, crdt::KeyHash hash);
-  /// Returns true if the key has not changed since watch(), even if this node has forgotten the key.
-  [[nodiscard]] bool is_watched(const Follower& follower, crdt::KeyHash hash);
+  /// Returns the version of the session that the follower has read, if it is still the latest, even if this node has
+  /// forgotten the key. Otherwise returns zero.
+  [[nodiscard]] Hlc version_read_by(const Follower& follower, crdt::KeyHash hash);
   /// Called before watch() if the answer will carry the follower's own load, which was stored with `stamp`.
   void spare_notice(const Follower& follower, crdt::KeyHash hash, const Stamp& stamp);
   /// Sends the pending invalidation notices and then `update`. If `update.has_row` is set, sends only

@@ -270,7 +270,7 @@ inline std::vector<Message> all() {
                    {.timeout = Ms{9}, .is_alone = true, .confirms = true},
                    forwarded::Loaded{CallId{4}, LoadResult::Kind::nothing, WallMs{Ms{6}}},
                    hlc(8)},
-      FollowerCall{.forwarded = forwarded::Set{Hlc{7}}, .hash = crdt::KeyHash{3}},
+      FollowerCall{.forwarded = forwarded::Set{}, .hash = crdt::KeyHash{3}},
       FollowerCall{.forwarded = forwarded::Erase{{crdt::KeyHash{3}, crdt::KeyHash{4}}},
                    .hash = crdt::KeyHash{3}},
       FollowerCall{.forwarded = forwarded::Read{true}, .hash = crdt::KeyHash{3}},
