@@ -245,6 +245,24 @@ TEST_CASE_METHOD(ForgottenSession, "sessions: the later of two saves of a forgot
   check_after_heal("later");
 }
 
+TEST_CASE_METHOD(ForgottenSession, "sessions: beside an older member, a forgotten session's save is a login",
+                 "[rules]") {
+  const bool is_older = GENERATE(true, false), is_long_absent = GENERATE(true, false);
+  CAPTURE(is_older, is_long_absent);
+  forget_after_reads_at({&eu});
+  Member member{.origin = Origin{78}, .stamp = Hlc::at(wires.wall(eu.member)), .lifetime = 60s};
+  member.region = is_long_absent ? "us" : "eu";
+  member.version = is_older ? protocol_version_of_read_sessions - 1 : protocol_version_of_read_sessions;
+  Wires::Stranger& relay = wires.stranger(eu.member);
+  wires.say(relay, hello_of(wires, eu.member));
+  wires.say(relay, Members{.members = {member}});
+  if (is_long_absent) wires.run(6min);
+  wires.erase(us.member, "session");
+  wires.run(10s);
+  save(eu, "saved");
+  check_after_heal(is_older ? "saved" : "-");
+}
+
 TEST_CASE_METHOD(ForgottenSession, "sessions: a follower's set after a miss is a login", "[rules]") {
   forget_after_reads_at({&eu});
   wires.erase(us.member, "session");
