@@ -8,7 +8,7 @@ channels:
 dependencies:
   # The library.
   - binutils
-  - gxx >=12
+  - gxx >=16
   - meson >=1.0
   - ninja
   - pkg-config
