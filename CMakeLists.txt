@@ -1,7 +1,7 @@
 # Lets CMake projects use geolru by FetchContent or add_subdirectory, as the target geolru::geolru.
 # Meson does the build, with the project's compiler, CMAKE_CXX_FLAGS and build type, and with those of its other options
 # that select a standard library or a sanitizer. To work on geolru, use Meson directly.
-cmake_minimum_required(VERSION 3.18...3.31)
+cmake_minimum_required(VERSION 3.18...4.4)
 project(geolru LANGUAGES CXX)
 
 if(BUILD_SHARED_LIBS)
