@@ -77,7 +77,8 @@ const drivers = {
   },
 
   async 'connect-redis'() {
-    const { RedisStore } = require('connect-redis');
+    // The package is only an ES module, and import() does not search NODE_PATH.
+    const { RedisStore } = await import(`${process.env.NODE_PATH}/connect-redis/dist/connect-redis.js`);
     const clients = await Promise.all(urls.map((url) => connect(url)));
     const [here, there] = clients.map((client) => new RedisStore({ client }));
     const session = (user, ms) => ({ user, cookie: { expires: new Date(Date.now() + ms).toISOString() } });
