@@ -3,23 +3,7 @@
 // that.
 #pragma once
 
-#include <capnp/common.h>
-#include <kj/string.h>
-
-// From version 16, g++ and clang need these operators to compile the other headers of Cap'n Proto before 1.0. They are
-// templates so that they do not clash with a program's own definitions.
-#if CAPNP_VERSION_MAJOR == 0 && (__GNUC__ >= 16 || (defined(__clang__) && __clang_major__ >= 16))
-namespace kj {
-template <typename = void>
-bool operator==(const char* left, const StringPtr& right) {
-  return right == StringPtr(left);
-}
-template <typename = void>
-bool operator!=(const char* left, const StringPtr& right) {
-  return !(right == StringPtr(left));
-}
-}  // namespace kj
-#endif
+#include <geolru/kj_compat.hpp>  // Must precede the headers of Cap'n Proto.
 
 #include <capnp/dynamic.h>
 #include <capnp/message.h>
