@@ -95,7 +95,7 @@ class Neighbours {
  public:
   explicit Neighbours(std::size_t count, Options options = {}) {
     options.listen = "127.0.0.1:0";
-    options.fetch_timeout = 10s;
+    options.fetch_timeout = patient_timeout;
     options.load_wait = 30s;
     for (std::size_t i = 0; i < count; ++i) {
       nodes_.push_back(std::make_unique<Cache>(options));

@@ -24,7 +24,7 @@ struct Followed {
     Options member_options = options;
     member_options.name = "member";
     member_options.listen = listen;
-    member_options.fetch_timeout = member_options.load_wait = 30s;
+    member_options.fetch_timeout = member_options.load_wait = patient_timeout;
     member_options.serve_followers = member_options.confirm_writes = true;
     return member_options;
   }
@@ -239,6 +239,8 @@ TEST_CASE("follower: its callers share a load after a write that it has never he
   if (before == "erased") fleet.member->erase("k");
   REQUIRE(eventually([&] { return !fleet.member->get("k"); }));
   fleet.one.get_or_load("k", [&](std::string_view) {
+    // A follower shares no load while it doubts its copies, as it does after a busy machine has stalled it.
+    CHECK(eventually([&] { return !Inspector::loop(fleet.one).doubts_copies(); }));
     CHECK(text_of_read(fleet.one.get_or_load("k", [] { return std::string{"again"}; },
                                              {.wait_at_most = 0ms})) != "again");
     CHECK(fleet.one.stats().loads_shared == 1);

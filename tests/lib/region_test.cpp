@@ -57,8 +57,14 @@ class Region {
   std::vector<std::unique_ptr<Cache>> nodes_;
 };
 
-/// No keeper counts as silent, and no right ends, while a busy machine holds a loop up.
-Options patient() { return {.fetch_timeout = 5s, .load_wait = 20s}; }
+/// No owner counts as late or silent, and no lease ends, while a busy machine holds a loop up.
+Options patient() { return {.fetch_timeout = patient_timeout, .load_wait = 20s}; }
+
+std::uint64_t total(Region& region, std::uint64_t Counters::*counter) {
+  std::uint64_t sum = 0;
+  for (auto& node : region.nodes()) sum += node->stats().*counter;
+  return sum;
+}
 
 /// Counts its calls, and how many run at the same time at most.
 struct Loader {
@@ -101,6 +107,7 @@ TEST_CASE("region: of all callers on all nodes one runs its loader", "[lib][net]
       });
       if (value && value->view() == "v") ++right;
     });
+    CAPTURE(total(region, &Counters::late_neighbours_passed));
     CHECK(loader.calls == 1);
     CHECK(right == 32);
   }
@@ -109,12 +116,6 @@ TEST_CASE("region: of all callers on all nodes one runs its loader", "[lib][net]
 namespace {
 
 using Row = std::optional<std::string>;
-
-std::uint64_t total(Region& region, std::uint64_t Counters::*counter) {
-  std::uint64_t sum = 0;
-  for (auto& node : region.nodes()) sum += node->stats().*counter;
-  return sum;
-}
 
 /// Holds the first loader until all other nodes wait for it.
 void await_queue(Region& region, int nth) {

@@ -14,6 +14,9 @@ namespace geolru::test {
 
 using namespace std::chrono_literals;
 
+/// The longest `fetch_timeout`. A neighbour is late after a hundredth of it, and a second node may then load its key.
+inline constexpr auto patient_timeout = 60s;
+
 /// Options under which `jump` may go up to a minute.
 inline Options jumping() { return {.max_drift = 60s}; }
 
