@@ -5,7 +5,7 @@ import subprocess
 
 from command_lines import for_each_release
 from harness import case, expect
-from release import CC, CXX, RELEASES, TOP, builds_all
+from release import CC, CXX, KJ_COMPAT, RELEASES, TOP, builds_all
 
 # A name may be deprecated. A new member without a default initialiser, which -Wextra reports, is a break.
 WARNINGS = ("-Wall", "-Wextra", "-Werror", "-Wno-deprecated-declarations")
@@ -24,6 +24,8 @@ def build_and_run(source, top, build, scratch):
     # ccache caches only a command that does not link.
     compile_it = [*compiler, *WARNINGS, "-pthread", f"-I{relative(top / 'lib/include')}",
                   "-c", relative(source), "-o", compiled]
+    if top != TOP and source.suffix == ".cpp":
+        compile_it += ["-include", KJ_COMPAT]
     link_it = [*compiler, "-pthread", compiled, "-o", program]
     if build:
         libraries = build.resolve() / "lib"

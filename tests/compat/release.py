@@ -20,6 +20,8 @@ PYTHON = os.environ.get("PYTHON") or shutil.which("python3", path=f"/usr/bin:{os
 LINKER = ["-Dcpp_link_args=-fuse-ld=lld"] if shutil.which("ld.lld") else []
 # Compilers fill gigabytes with small objects, and run faster on a heap of huge pages.
 BUILD_VARIABLES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432"}
+# Without this header, g++ 16 compiles neither the releases before 0.5 nor any release's geolru/capnp.hpp.
+KJ_COMPAT = TOP / "lib/include/geolru/kj_compat.hpp"
 
 
 @functools.cache
@@ -38,7 +40,7 @@ class Release:
     @property
     def options(self):
         return ["-Doptimization=0", "-Ddebug=false", "-Dunity=on", "-Dunity_size=100",
-                "-Dcpp_args=-w --param=ggc-min-heapsize=1048576", *LINKER,
+                f"-Dcpp_args=-w --param=ggc-min-heapsize=1048576 -include {KJ_COMPAT.name}", *LINKER,
                 "-Ddefault_library=shared", *(f"-D{feature}=enabled" for feature in self.features)]
 
     @property
@@ -99,10 +101,12 @@ class Release:
             yield
 
     def _build(self):
-        variables = os.environ | BUILD_VARIABLES
+        folders = filter(None, [str(self.folder), os.environ.get("CPLUS_INCLUDE_PATH")])
+        variables = os.environ | BUILD_VARIABLES | {"CPLUS_INCLUDE_PATH": os.pathsep.join(folders)}
         if not (self.build / "build.ninja").exists():
             print(f"Building version {self.version} in {self.folder}/", flush=True)
             shutil.rmtree(self.build, ignore_errors=True)
+            shutil.copy(KJ_COMPAT, self.folder)  # The build outlives this clone.
             self._quietly("meson", "setup", self.build, self.source, *self.options, env=variables)
         jobs = os.environ.get("GEOLRU_TEST_JOBS") or str(len(os.sched_getaffinity(0)))
         self._quietly("ninja", "-C", self.build, "-j", jobs, *self.targets, env=variables)
