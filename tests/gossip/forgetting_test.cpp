@@ -98,6 +98,51 @@ TEST_CASE_METHOD(History, "forgetting: a distant peer's link breaks while it has
   expect_no_loss(holder);
 }
 
+// Seed 784874125.
+TEST_CASE_METHOD(History, "forgetting: the only neighbour of an absent member crashes", "[backlog]") {
+  Node& writer = wires.add(forgetful("a"));
+  Node& neighbour = wires.add(joining({&writer}, in_region("b")));
+  Node& holder = wires.add(joining({&writer}, in_region("b")));
+  run(15s);
+  write_values(holder);
+  run(15s);
+  isolate(holder);
+  erase_many(writer);
+  run(40s);
+  wires.cut(holder, restart(neighbour, joining({&writer}, forgetful("b"))));
+  run(20s);
+  expect_no_loss(holder);
+  CHECK(reserve_of(writer) == 0);
+}
+
+TEST_CASE_METHOD(History, "forgetting: another region backs up only a lone neighbour, and within limits",
+                 "[backlog]") {
+  const std::string kind =
+      GENERATE("needed", "no snapshot", "two neighbours", "small reserve", "flood", "never returns");
+  CAPTURE(kind);
+  Setup of_writer = small("a", kind == "small reserve" ? 100'000 : std::size_t{8} << 20);
+  if (kind == "flood") {
+    of_writer = in_region("a");
+    of_writer.store.reserve_bytes = std::size_t{8} << 20;
+  }
+  Node& writer = wires.add(of_writer);
+  for (int i = kind == "two neighbours" ? 2 : 1; i > 0; --i)
+    wires.add(joining({&writer}, in_region("b", roomy())));
+  Setup of_leaver = joining({&writer}, in_region("b"));
+  of_leaver.engine.saves_store = kind != "no snapshot";
+  Node& leaver = wires.add(of_leaver);
+  run(15s);
+  wires.act(leaver, [](Engine& engine, Now now) { engine.leave(now); });
+  run(15s);
+  const Hlc left = Hlc::at(wires.wall(writer));
+  if (kind != "flood") erase_many(writer);
+  for (int step = 0; kind == "flood" && step < 12; ++step, run(500ms))
+    at_once(writer, 3'000,
+            [&](int) { writer.store->set(std::to_string(erased++), "v", hour, wires.wall(writer)); });
+  run(kind == "flood" ? 0s : kind == "never returns" ? 6min : 30s);
+  CHECK((horizon(writer, writer) < left) == (kind == "needed"));
+}
+
 // Seed 933305287.
 TEST_CASE_METHOD(History, "forgetting: a whole region leaves, and starts again behind a partition",
                  "[backlog]") {

@@ -23,6 +23,10 @@ std::shared_ptr<const Stamps> limited_to(const Stamps& limits, Stamps stamps, st
   return std::make_shared<const Stamps>(std::move(stamps));
 }
 
+std::optional<Hlc> earlier(std::optional<Hlc> one, std::optional<Hlc> other) {
+  return one && other ? std::min(one, other) : one ? one : other;
+}
+
 }  // namespace
 
 WriteRetention::WriteRetention(Context& context, Now now, const ClusterState& cluster,
@@ -86,6 +90,32 @@ std::optional<Hlc> WriteRetention::acknowledged_by_absent() const {
   return search_ ? std::min(least.value_or(search_->acknowledged), search_->acknowledged) : least;
 }
 
+/// Returns the stamp up to which the absent members of other regions have every write, or nullopt if there are none.
+/// Leaves out each region in which two members run, and so keep the stubs themselves.
+std::optional<Hlc> WriteRetention::acknowledged_by_backed_up(WallMs time) const {
+  struct Region {
+    int running = 0;
+    WallMs absent_since = WallMs::max();
+  };
+  std::map<std::string_view, Region> regions;
+  for (const Member* member : cluster_.peers.members_not_replaced()) {
+    if (member->region == options_.region || (member->left && !member->returns)) continue;
+    Region& region = regions[member->region];
+    const WallMs heard = std::max(member->began, cluster_.watermarks.of(member->origin).ms());
+    if (!member->left && !PeerSilence{time - heard}.is_suspect()) {
+      ++region.running;
+    } else if (heard > backups_ended_at_) {
+      region.absent_since = std::min(region.absent_since, heard);
+    }
+  }
+  WallMs earliest = WallMs::max();
+  for (const auto& [name, region] : regions) {
+    if (region.running <= 1) earliest = std::min(earliest, region.absent_since);
+  }
+  if (earliest == WallMs::max()) return std::nullopt;
+  return Hlc::at(earliest - timing::acknowledgement_margin);
+}
+
 /// Returns each origin's lowest watermark among all peers. Asks peers that are below `needed` for all their
 /// watermarks, because a peer's heartbeats acknowledge only the origins that this node streams to it.
 Stamps WriteRetention::acknowledged_by_all(Hlc needed) {
@@ -140,18 +170,21 @@ void WriteRetention::update_acknowledged(Now now) {
     acknowledged_at_ = now.steady;
     // Peers that have acknowledged less than half of the period for which the store has all stubs are asked for
     // their watermarks now, so that they answer before the store has to drop stubs.
-    const WallMs oldest = pressure.horizon.ms();
-    const Table latest = std::make_shared<Stamps>(
-        acknowledged_by_all(Hlc::at(oldest + (store_.clock().now(now.wall) - oldest) / 2)));
+    const WallMs oldest = pressure.horizon.ms(), time = store_.clock().now(now.wall);
+    const Table latest = std::make_shared<Stamps>(acknowledged_by_all(Hlc::at(oldest + (time - oldest) / 2)));
     const Ms delay = std::max(provisional_for, store_.options().key_rules.memory());
     if (now.steady - tables_.back().first >= delay / tables_max) tables_.emplace_back(now.steady, *latest);
     while (tables_.size() > 1 && now.steady - tables_[1].first >= delay) tables_.pop_front();
     const Table lasting = limited_to(tables_.front().second, *latest);
     // The rules for keys need their tombstones even if memory is short.
     provisional_ = store_.options().key_rules.empty() ? latest : lasting;
+    // A backup would stop the eviction without stubs, so its stubs would displace values.
+    const crdt::StoreStats held = store_.stats();
+    const bool evicts_at_once = is_hurried && store_.options().key_rules.empty() && held.evictions != 0;
+    if (evicts_at_once || held.reserve_bytes >= store_.options().reserve_bytes / 2) backups_ended_at_ = time;
     // New peers would adopt a GC horizon above this node's own watermark, and this node would resync with them.
-    acknowledged_ =
-        limited_to(cluster_.watermarks.all(), is_hurried ? *provisional_ : *lasting, by_any_absent);
+    acknowledged_ = limited_to(cluster_.watermarks.all(), is_hurried ? *provisional_ : *lasting,
+                               earlier(by_any_absent, acknowledged_by_backed_up(time)));
   }
   store_.keep_unacknowledged(acknowledged_, provisional_);
 }

@@ -4,6 +4,8 @@
 // Forgetting a stub before a peer has it makes that peer drop its older values. So the store waits for:
 //   - every linked peer, according to the watermarks that the peer has reported;
 //   - the neighbours and regions without a link, for as long as AbsentPeers says;
+//   - an absent member of another region in which at most one member runs, since a crash of that one would lose the
+//     only stubs. This is a mere backup, which ends before it costs values or over half of the reserve;
 //   - the nodes behind the seeds, until this node has a link and each seed has answered or is a member,
 //     and at most for a membership record's lifetime, unless this node has never reached anybody.
 //
@@ -56,6 +58,7 @@ class WriteRetention : Component {
 
   void note_strangers(Now now);
   [[nodiscard]] std::optional<Hlc> acknowledged_by_absent() const;
+  [[nodiscard]] std::optional<Hlc> acknowledged_by_backed_up(WallMs time) const;
   [[nodiscard]] Stamps acknowledged_by_all(Hlc needed);
 
   const ClusterState& cluster_;
@@ -68,6 +71,7 @@ class WriteRetention : Component {
   std::optional<Search> search_;
   std::map<std::string, Stamps> last_reports_;  // By region, the watermarks on the last link that was lost.
   SteadyMs unsettled_at_ = started_at_;  // The start, or the last loss of a needed link to another region.
+  WallMs backups_ended_at_{};            // Members that were last heard before this time get no backup.
   std::deque<std::pair<SteadyMs, Stamps>> tables_{1};  // Past acknowledgements, from the one that counts.
   Table acknowledged_ = std::make_shared<Stamps>(), provisional_;  // For Store::keep_unacknowledged().
   SteadyMs acknowledged_at_{};
