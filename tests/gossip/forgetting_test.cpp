@@ -100,7 +100,7 @@ TEST_CASE_METHOD(History, "forgetting: a distant peer's link breaks while it has
 
 // Seed 784874125.
 TEST_CASE_METHOD(History, "forgetting: the only neighbour of an absent member crashes", "[backlog]") {
-  Node& writer = wires.add(forgetful("a"));
+  Node& writer = wires.add(small("a"));
   Node& neighbour = wires.add(joining({&writer}, in_region("b")));
   Node& holder = wires.add(joining({&writer}, in_region("b")));
   run(15s);
@@ -111,20 +111,18 @@ TEST_CASE_METHOD(History, "forgetting: the only neighbour of an absent member cr
   run(40s);
   wires.cut(holder, restart(neighbour, joining({&writer}, forgetful("b"))));
   run(20s);
+  crash(writer);  // It could confirm the values in a resync.
   expect_no_loss(holder);
-  CHECK(reserve_of(writer) == 0);
 }
 
 TEST_CASE_METHOD(History, "forgetting: another region backs up only a lone neighbour, and within limits",
                  "[backlog]") {
-  const std::string kind =
-      GENERATE("needed", "no snapshot", "two neighbours", "small reserve", "flood", "never returns");
+  const std::string kind = GENERATE("needed", "no snapshot", "two neighbours", "small reserve",
+                                    "many entries", "many bytes", "never returns");
   CAPTURE(kind);
   Setup of_writer = small("a", kind == "small reserve" ? 100'000 : std::size_t{8} << 20);
-  if (kind == "flood") {
-    of_writer = in_region("a");
-    of_writer.store.reserve_bytes = std::size_t{8} << 20;
-  }
+  of_writer.store.capacity_bytes = 1 << 20;
+  if (kind == "many entries") of_writer.store.capacity_entries = 120;
   Node& writer = wires.add(of_writer);
   for (int i = kind == "two neighbours" ? 2 : 1; i > 0; --i)
     wires.add(joining({&writer}, in_region("b", roomy())));
@@ -135,11 +133,10 @@ TEST_CASE_METHOD(History, "forgetting: another region backs up only a lone neigh
   wires.act(leaver, [](Engine& engine, Now now) { engine.leave(now); });
   run(15s);
   const Hlc left = Hlc::at(wires.wall(writer));
-  if (kind != "flood") erase_many(writer);
-  for (int step = 0; kind == "flood" && step < 12; ++step, run(500ms))
-    at_once(writer, 3'000,
-            [&](int) { writer.store->set(std::to_string(erased++), "v", hour, wires.wall(writer)); });
-  run(kind == "flood" ? 0s : kind == "never returns" ? 6min : 30s);
+  const std::string value(kind == "many bytes" ? 8'000 : 1, 'v');
+  for (int i = 0; i < 100; ++i) wires.set(writer, std::to_string(i), value);
+  erase_many(writer);
+  run(kind == "never returns" ? 6min : 30s);
   CHECK((horizon(writer, writer) < left) == (kind == "needed"));
 }
 

@@ -23,6 +23,16 @@ std::shared_ptr<const Stamps> limited_to(const Stamps& limits, Stamps stamps, st
   return std::make_shared<const Stamps>(std::move(stamps));
 }
 
+/// Waiting stubs take up to an eighth of the capacity, so in a full store a backup would displace values.
+bool has_room_for_backups(crdt::EngineStore& store) {
+  const crdt::StoreStats held = store.stats();
+  const crdt::StoreOptions& limits = store.options();
+  return held.bytes <= limits.capacity_bytes - limits.capacity_bytes / 4 &&
+         (limits.capacity_entries == 0 ||
+          held.live <= limits.capacity_entries - limits.capacity_entries / 4) &&
+         held.reserve_bytes < limits.reserve_bytes / 2;
+}
+
 std::optional<Hlc> earlier(std::optional<Hlc> one, std::optional<Hlc> other) {
   return one && other ? std::min(one, other) : one ? one : other;
 }
@@ -178,10 +188,7 @@ void WriteRetention::update_acknowledged(Now now) {
     const Table lasting = limited_to(tables_.front().second, *latest);
     // The rules for keys need their tombstones even if memory is short.
     provisional_ = store_.options().key_rules.empty() ? latest : lasting;
-    // A backup would stop the eviction without stubs, so its stubs would displace values.
-    const crdt::StoreStats held = store_.stats();
-    const bool evicts_at_once = is_hurried && store_.options().key_rules.empty() && held.evictions != 0;
-    if (evicts_at_once || held.reserve_bytes >= store_.options().reserve_bytes / 2) backups_ended_at_ = time;
+    if (!has_room_for_backups(store_)) backups_ended_at_ = time;
     // New peers would adopt a GC horizon above this node's own watermark, and this node would resync with them.
     acknowledged_ = limited_to(cluster_.watermarks.all(), is_hurried ? *provisional_ : *lasting,
                                earlier(by_any_absent, acknowledged_by_backed_up(time)));

@@ -5,7 +5,7 @@
 //   - every linked peer, according to the watermarks that the peer has reported;
 //   - the neighbours and regions without a link, for as long as AbsentPeers says;
 //   - an absent member of another region in which at most one member runs, since a crash of that one would lose the
-//     only stubs. This is a mere backup, which ends before it costs values or over half of the reserve;
+//     only stubs. This is a mere backup, which needs a quarter of the capacity and half of the reserve free;
 //   - the nodes behind the seeds, until this node has a link and each seed has answered or is a member,
 //     and at most for a membership record's lifetime, unless this node has never reached anybody.
 //
