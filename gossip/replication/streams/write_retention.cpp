@@ -23,7 +23,8 @@ std::shared_ptr<const Stamps> limited_to(const Stamps& limits, Stamps stamps, st
   return std::make_shared<const Stamps>(std::move(stamps));
 }
 
-/// Waiting stubs take up to an eighth of the capacity, so in a full store a backup would displace values.
+/// Returns whether the store can keep stubs for absent members of other regions. Those stubs take up to an eighth
+/// of the capacity, so in a full store they would displace values.
 bool has_room_for_backups(crdt::EngineStore& store) {
   const crdt::StoreStats held = store.stats();
   const crdt::StoreOptions& limits = store.options();
@@ -101,7 +102,7 @@ std::optional<Hlc> WriteRetention::acknowledged_by_absent() const {
 }
 
 /// Returns the stamp up to which the absent members of other regions have every write, or nullopt if there are none.
-/// Leaves out each region in which two members run, and so keep the stubs themselves.
+/// A region with two or more running members is left out, because its stubs survive the crash of one member.
 std::optional<Hlc> WriteRetention::acknowledged_by_backed_up(WallMs time) const {
   struct Region {
     int running = 0;

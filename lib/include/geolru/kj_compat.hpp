@@ -8,7 +8,7 @@
 #if CAPNP_VERSION_MAJOR == 0 && (__GNUC__ >= 16 || (defined(__clang__) && __clang_major__ >= 16))
 namespace kj {
 
-// They are templates so that they do not clash with a program's own definitions.
+// The operators are templates so that they do not clash with a program's own definitions.
 template <typename = void>
 bool operator==(const char* left, const StringPtr& right) {
   return right == StringPtr(left);
