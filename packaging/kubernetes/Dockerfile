@@ -1,5 +1,5 @@
 # The image of geolru-server. In the repository's folder:
-#   docker build -f packaging/kubernetes/Dockerfile -t registry.example/geolru-server:0.9.0 .
+#   docker build -f packaging/kubernetes/Dockerfile -t registry.example/geolru-server:0.10.0 .
 FROM debian:12 AS build
 COPY . /source
 WORKDIR /source

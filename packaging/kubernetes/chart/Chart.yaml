@@ -1,5 +1,5 @@
 apiVersion: v2
 name: geolru
 description: The members of one region of a geolru cluster
-version: 0.9.0
-appVersion: 0.9.0
+version: 0.10.0
+appVersion: 0.10.0

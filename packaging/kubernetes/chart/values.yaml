@@ -10,7 +10,7 @@ otherPassword: ""  # A second accepted password, during a rotation.
 existingSecret: ""
 
 fullnameOverride: ""  # Names the objects instead of the release. A later change leaves the old volumes behind.
-image: registry.example/geolru-server:0.9.0  # Build it from packaging/kubernetes/Dockerfile.
+image: registry.example/geolru-server:0.10.0  # Build it from packaging/kubernetes/Dockerfile.
 imagePullSecrets: []
 replicas: 3
 capacity: 4GiB  # The cache size of each pod. The chart calculates the memory limit and the grace period from it.
