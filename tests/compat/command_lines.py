@@ -1,7 +1,8 @@
 """The command lines and commands of the releases still work, and their JSON still has every key and type.
 
 Each line of the text files here runs with both versions. Today's answer may have more keys, but not fewer.
-The case of a release also runs the lines of all earlier releases, so these need no build of their own.
+The files of 0.9 are complete. Those of another release hold only its additions, so its cases also run the
+lines of the releases before it.
 """
 import functools
 import json

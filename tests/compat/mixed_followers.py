@@ -16,7 +16,7 @@ from harness import Proxy, case, eventually, expect, holds, joined, lacks
 from mixed_clusters import FAILURES, NEW, PATIENCE, SECURITY, everywhere, expect_no_rejections, name_of, start
 from processes import Node
 from python import variables_for
-from release import HERE, PYTHON, RELEASES, V0_4
+from release import HERE, PYTHON, RELEASES, V0_4, V0_9
 from routes import request
 from server import both_versions
 
@@ -29,11 +29,12 @@ WITH_SECOND_LINKS = [each for each in RELEASES[7:] if each.is_built]
 class Follower(Node):
     """Runs scripted_follower.py in the region "eu". It prefers the member at the address `prefers`."""
 
-    def __init__(self, world, version, prefers, flags=()):
+    def __init__(self, world, version, prefers, flags=(), variables=()):
         name = f"follower-{name_of(version)}-{len(world.nodes)}"
         package = (version.build if version else world.build).resolve() / "bindings/python"
+        settings = [f"{variable}={value}" for variable, value in dict(variables, PYTHONPATH=package).items()]
         super().__init__(HERE / "scripted_follower.py", name, "eu", world.log_dir / f"{name}.log", flags,
-                         prefers, PATIENCE, ["env", f"PYTHONPATH={package}", PYTHON, "-B", "-P"])
+                         prefers, PATIENCE, ["env", *settings, PYTHON, "-B", "-P"])
         world.nodes.append(self)
         self.expect(f"cache.wait_ready({PATIENCE})", True)
 
@@ -299,7 +300,7 @@ def counted_request(port):
         return json.loads(body)
 
 
-@for_each_release("follower: gunicorn runs a member for {}/web_app.py, which outlives workers", [V0_4])
+@for_each_release("follower: gunicorn runs a member for {}/web_app.py, which outlives workers", [V0_4, V0_9])
 def _(world, release):
     with rig.reserved_port() as port, rig.reserved_port() as listen:
         command = [PYTHON, "-P", "-m", "gunicorn", "-c", "python:geolru.gunicorn", "--timeout=120",

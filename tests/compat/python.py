@@ -21,6 +21,12 @@ MODULES["0.5"] = MODULES["0.4"] | {"geolru.dogpile": ["GeolruBackend"]}
 MODULES["0.6"] = MODULES["0.5"]
 MODULES["0.7"] = MODULES["0.6"]
 MODULES["0.8"] = MODULES["0.7"]
+MODULES["0.9"] = {"geolru": None, "geolru.asgi": ["lifespan"], "geolru.django": ["GeolruCache"],
+                  "geolru.django_sessions": ["SessionStore"], "geolru.dogpile": ["GeolruBackend"],
+                  "geolru.flask": ["GeolruCache"],
+                  "geolru.gunicorn": ["pre_fork", "post_worker_init", "worker_exit"],
+                  "lru_cache.lru_cache": ["LRUCache"],
+                  "lru_cache.lru_cache_distributed": ["LRUCacheDistributed"]}
 
 
 def variables_for(release, build):

@@ -20,7 +20,7 @@ PYTHON = os.environ.get("PYTHON") or shutil.which("python3", path=f"/usr/bin:{os
 LINKER = ["-Dcpp_link_args=-fuse-ld=lld"] if shutil.which("ld.lld") else []
 # Compilers fill gigabytes with small objects, and run faster on a heap of huge pages.
 BUILD_VARIABLES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432"}
-# Without this header, g++ 16 compiles neither the releases before 0.5 nor any release's geolru/capnp.hpp.
+# Without this header, g++ 16 compiles neither the releases before 0.5 nor geolru/capnp.hpp before 0.9.
 KJ_COMPAT = TOP / "lib/include/geolru/kj_compat.hpp"
 
 
@@ -36,11 +36,14 @@ class Release:
     commit: str
     features: tuple[str, ...]
     targets: tuple[str, ...]
+    is_complete: bool = False  # Whether the kept text files repeat all that the earlier releases have.
+    has_kj_compat: bool = False  # Whether the release has its own KJ_COMPAT, which clashes with a copy.
 
     @property
     def options(self):
+        include = "" if self.has_kj_compat else f" -include {KJ_COMPAT.name}"
         return ["-Doptimization=0", "-Ddebug=false", "-Dunity=on", "-Dunity_size=100",
-                f"-Dcpp_args=-w --param=ggc-min-heapsize=1048576 -include {KJ_COMPAT.name}", *LINKER,
+                f"-Dcpp_args=-w --param=ggc-min-heapsize=1048576{include}", *LINKER,
                 "-Ddefault_library=shared", *(f"-D{feature}=enabled" for feature in self.features)]
 
     @property
@@ -84,6 +87,11 @@ class Release:
         listing = self._git("ls-tree", f"{self.commit}:demo/examples").decode()
         files = [line.split()[2:] for line in listing.splitlines()]
         return [(name, digest) for digest, name in files if name.endswith((".cpp", ".c"))]
+
+    def manual(self):
+        """Returns the text of each page of the manual that has a block, by path. It needs no checkout."""
+        found = self._git("grep", "-l", "^```", self.commit, "--", "README.md", "docs/*.md").decode()
+        return {name.partition(":")[2]: self._git("show", name).decode() for name in found.splitlines()}
 
     def prepare(self):
         """Checks the source out, and builds the targets if this run needs them. Resumes interrupted work."""
@@ -156,7 +164,11 @@ V0_7 = Release("0.7", "8fff79e13e1a02fe2c14e172f1bfcae73e281ab2", ("demo", "serv
 # Protocols 5 to 12, of which 12 adds second links, snapshot format 2, and format 1 of the file `members`.
 V0_8 = Release("0.8", "10677d9f88088c600e9bd8fc14e65a0e0d03e6b0", ("demo", "server", "python"),
                ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.8.0"))
-RELEASES = (V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8)
+# Protocols 5 to 13, snapshot format 2, and format 1 of the file `members`.
+V0_9 = Release("0.9", "d9b8308134ee3c5dd9de2c802ed0f4f2f83951a8", ("demo", "server", "python"),
+               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.9.0"),
+               is_complete=True, has_kj_compat=True)
+RELEASES = (V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8, V0_9)
 
 # The releases that this run builds. `run` chooses them before it imports the cases.
 built = [RELEASES[-1]]
@@ -167,9 +179,14 @@ def builds_all():
 
 
 def lines_up_to(release, name):
-    """Returns the kept lines of a release, followed by those of the earlier releases that have the file."""
-    releases = RELEASES[RELEASES.index(release)::-1]
-    return [line for each in releases if (each.kept / name).exists() for line in each.lines_of(name)]
+    """Returns the kept lines of a release, and then those of earlier releases, back to a complete one."""
+    lines = []
+    for each in RELEASES[RELEASES.index(release)::-1]:
+        if (each.kept / name).exists():
+            lines += each.lines_of(name)
+        if each.is_complete:
+            break
+    return lines
 
 
 def prepare_all():

@@ -38,6 +38,12 @@ def both_versions(world, release):
         yield starters
 
 
+def has_only_settings(words):
+    """Whether a command line consists of distinct flags, each followed by its value."""
+    flags = words[::2]
+    return len(words) == 2 * len(set(flags)) and all(re.fullmatch("--[a-z-]+", flag) for flag in flags)
+
+
 @for_each_release("server: it takes the settings of {} as flags, as variables and from a file", WITH_SERVER)
 def _(world, release):
     lines = release.lines_of("server_flags.txt")
@@ -50,7 +56,7 @@ def _(world, release):
         for line in lines:
             words = words_of(line, world, **places)
             ways = [(words, {})]
-            if line is not lines[-1]:
+            if has_only_settings(words):
                 settings = {flag[2:].replace("-", "_"): text for flag, text in zip(words[::2], words[1::2])}
                 file.write_text("".join(f"{name} = {json.dumps(text)}\n" for name, text in settings.items()))
                 ways += [([], {f"GEOLRU_{name.upper()}": text for name, text in settings.items()}),
