@@ -91,6 +91,24 @@ TEST_CASE_METHOD(TwoRegionsWithRows,
   CHECK(rows() == 10);
 }
 
+// Seed 669714791.
+TEST_CASE_METHOD(TwoRegionsWithRows, "sweep: after a stall, only the silence since its end makes a partition",
+                 "[rules]") {
+  const Ms silence = GENERATE(2'400ms, 6'000ms);
+  wires.set(far, "other", "v");
+  wires.run(250ms);
+  wires.suspend(near);
+  wires.set(far, "row of that side", "v");
+  wires.run(1'800ms);
+  wires.suspend(near, false);
+  wires.stall(far, near);
+  wires.set(near, "row of this side", "v");
+  wires.run(silence);
+  wires.stall(far, near, false);
+  wires.run(30s);
+  CHECK(near.logged("values of database_keys that were set during a cut") == (silence > 3s));
+}
+
 TEST_CASE_METHOD(TwoRegionsWithRows, "sweep: members that start during a cut inherit it", "[rules]") {
   wires.set(near, "row of before", "kept");
   wires.run(5s);
