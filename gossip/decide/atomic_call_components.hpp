@@ -58,7 +58,8 @@ class AtomicCallComponents : Component {
   OwnAckSetJoiner admission_{context_, cluster_, election_};
   WriteConfirmations confirmations_{context_, election_, cluster_};
   WriteWaiters waiters_{context_, cluster_, replication_, confirmations_};
-  Decider decider_{context_, replication_.replica, replication_.transfers, fetcher_, election_, waiters_};
+  Decider decider_{context_, replication_.replica, replication_.transfers, fetcher_, election_, waiters_,
+                   doubt_};
   AtomicCallRouter calls_{context_,
                           replication_.replica,
                           replication_.sender,

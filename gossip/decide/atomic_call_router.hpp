@@ -6,8 +6,8 @@
 // only if the decider answered that it did nothing. The exception is a call with `alone_if_unreachable` (the
 // option to execute locally if no decider answers), whose request may also be repeated when no answer comes.
 //
-// A *renewal* gives a session a new TTL, which needs no decider to be safe. So its request expires after a short time,
-// and if the decider is silent for that long, this node executes the renewal like a touch.
+// A *renewal* gives a session a new TTL. If its decider is silent for so long that the decider must catch up before it
+// decides again (see MemberStallRecovery), the request expires, and this node executes the renewal like a touch.
 //
 // If the decider lacks the key's value, this node supplies or fetches the value. This node reports the value
 // as lost only after every responsive peer has denied holding it.
@@ -90,6 +90,7 @@ class AtomicCallRouter : Component {
     bool awaits_value = false;
     bool carries_value = false;  // The decider lacks the value, so requests carry it whatever its size.
     bool is_renewal = false;
+    bool seems_paused = false;  // The renewal's last check has found its decider silent for long enough.
     // A decider has answered without executing the call, so no short deadline applies.
     bool was_refused = false;
     Decision decision = {};
@@ -101,10 +102,17 @@ class AtomicCallRouter : Component {
     /// Fetcher or WriteWaiters ends the wait.
     [[nodiscard]] bool needs_timer() const { return state == State::pausing || is_remote(); }
   };
+  /// A neighbour has left a request unanswered. That counts until the neighbour is heard again.
+  struct Overdue {
+    SteadyMs since;
+    SteadyMs passed_from;  // Renewals go round the neighbour from this time.
+  };
   using Table = std::map<CallId, Call>;
 
   [[nodiscard]] bool is_renewal(const CallRequest& request) const;
   [[nodiscard]] bool passes_silent_decider(Now now, Call& call, const Link& link);
+  [[nodiscard]] bool is_overdue(const Link& link);
+  void note_overdue(Now now, const Link& link, Ms until_passed);
   void ask(Now now, Table::iterator call);
   void send(Now now, Table::iterator call, Link& link);
   [[nodiscard]] std::optional<crdt::Outgoing> own_record(Now now, const Call& call) const;
@@ -124,9 +132,9 @@ class AtomicCallRouter : Component {
   WriteWaiters& waiters_;
   const Lifecycle& lifecycle_;
   const MemberStallRecovery& doubt_;
-  Table calls_;                                       // Invariant: at most limits::atomic_calls_max.
-  PerLink<std::optional<SteadyMs>> overdue_{links_};  // When a request to the neighbour last timed out.
-  std::optional<CallId> beginning_;                   // The call that begin() is working on, and its result.
+  Table calls_;  // Invariant: at most limits::atomic_calls_max.
+  PerLink<std::optional<Overdue>> overdue_{links_};
+  std::optional<CallId> beginning_;  // The call that begin() is working on, and its result.
   std::optional<Decision> immediate_;
 };
 

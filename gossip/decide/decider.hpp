@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "gossip/fetch/fetcher.hpp"
+#include "gossip/wait/member_stall_recovery.hpp"
 #include "gossip/wait/waiters.hpp"
 
 namespace geolru::gossip {
@@ -30,13 +31,14 @@ bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link&
 class Decider : Component {
  public:
   Decider(Context& context, Replica& replica, LargeValueTransfers& transfers, Fetcher& fetcher,
-          DeciderElection& election, WriteWaiters& waiters)
+          DeciderElection& election, WriteWaiters& waiters, const MemberStallRecovery& doubt)
       : Component{context},
         replica_{replica},
         transfers_{transfers},
         fetcher_{fetcher},
         election_{election},
-        waiters_{waiters} {}
+        waiters_{waiters},
+        doubt_{doubt} {}
 
   struct Request {
     Asker asker;
@@ -95,6 +97,10 @@ class Decider : Component {
   };
   using Reservations = std::map<crdt::KeyHash, Reservation>;
 
+  /// Returns false after a stall until this node has caught up, because neighbours may have renewed the key alone.
+  [[nodiscard]] bool may_decide(crdt::KeyHash hash) const {
+    return election_.decides(hash) && !doubt_.is_pending();
+  }
   [[nodiscard]] Step execute(Now now, const Request& request, crdt::Operation operation,
                              std::string upload = {});
   [[nodiscard]] bool accepts_part(const Request& request, const std::string& upload) const;
@@ -111,6 +117,7 @@ class Decider : Component {
   Fetcher& fetcher_;
   DeciderElection& election_;
   WriteWaiters& waiters_;
+  const MemberStallRecovery& doubt_;
   Reservations reservations_;  // Invariant: at most limits::atomic_calls_max.
   // For each call whose reservation expired before its retry, that reservation's length. Cleared when full.
   std::map<std::pair<LinkId, CallId>, Ms> lapsed_;

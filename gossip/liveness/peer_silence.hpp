@@ -38,8 +38,12 @@ class PeerSilence {
   [[nodiscard]] bool has_outlasted_detour() const { return length_ >= 2 * timing::unreachable_after; }
   friend auto operator<=>(PeerSilence, PeerSilence) = default;
 
+  /// Returns when the link will have been silent for `length`.
+  [[nodiscard]] static SteadyMs reaches_at(const Link& link, Ms length) {
+    return link.activity.heard_at_ + length;
+  }
   [[nodiscard]] static SteadyMs suspect_at(const Link& link) {
-    return link.activity.heard_at_ + timing::suspect_after;
+    return reaches_at(link, timing::suspect_after);
   }
   /// Returns when the peer counts as a stuck relay, unless it first confirms the bytes that it was sent. A
   /// link that still moves bytes in either direction is only slow, so each byte postpones that time.
