@@ -180,8 +180,8 @@ Link* FetchSourceSelector::usable(Now now, LinkId source, crdt::Version version)
   const std::size_t allowance = has_timed_out_[*link] ? 0 : limits::link_request_bytes;
   if (link->window.unsent() >= limits::link_window_bytes + allowance) return nullptr;
   // A peer that is merely late is still asked, because it may have the only copy.
-  if (link->activity.is_unresponsive(now.steady, options_.fetch_timeout)) return nullptr;
-  return link;
+  const Ms patience = std::max(options_.fetch_timeout, answer_time(*link));
+  return link->activity.is_unresponsive(now.steady, patience) ? nullptr : link;
 }
 
 /// A peer is not trusted if it is quarantined, or if it may have missed an overwrite whose stub this node has

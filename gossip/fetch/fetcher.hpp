@@ -113,6 +113,7 @@ class Fetcher : Component {
     struct Attempt {
       Source source;
       bool answered = false;
+      SteadyMs due{};  // A responsive peer answers by this time.
     };
 
     crdt::Version version;  // The wanted version, or zero if this node knows no version of the key.
@@ -167,6 +168,7 @@ class Fetcher : Component {
   void release_from_late(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end(Now now, crdt::KeyHash hash, bool found);
   [[nodiscard]] Whereabouts locate(Now now, const Waiter& waiter, Fetching* fetching);
+  static void await_distant_answers(Now now, Fetching& fetching);
   void release_overdue(Now now, crdt::KeyHash hash, Fetching& fetching);
   [[nodiscard]] Whereabouts locate_in_sources(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
                                               crdt::Version version);

@@ -209,5 +209,52 @@ TEST_CASE("distant holder: a cut between the regions holds a call up for about 3
   CHECK(cluster.wires.steady - cut_at <= 3'500ms);
 }
 
+TEST_CASE("distant holder: an atomic call outwaits round trips that are longer than fetch_timeout") {
+  Wires wires;
+  wires.latency = GENERATE(75ms, 160ms, 400ms);
+  const bool is_held = GENERATE(false, true);
+  CAPTURE(wires.latency.count(), is_held);
+  Node& caller = wires.add(in_region("near"));
+  Node& second = wires.add(joining({&caller}, in_region("far")));
+  Node& third = wires.add(joining({&caller}, in_region("farther")));
+  wires.run(20s);
+  wires.set(third, "k", "41");
+  wires.run(3s);
+  for (Node* node : {&caller, &second, &third}) {
+    if (node != &second || !is_held) DistantHolder::drop_values(*node);
+  }
+  const crdt::Operation increment{
+      .key = "k", .action = crdt::Operation::Action::increment, .amount = 1, .ttl = hour};
+  wires.act(caller, [&](Engine& engine, Now at) {
+    REQUIRE_FALSE(engine.decide(at, {CallId{1}, increment, {.timeout = 250ms}}));
+  });
+  REQUIRE(wires.run_until([&] { return !caller.decisions.empty(); }));
+  CHECK(caller.decisions.front().outcome == Outcome::written);
+  CHECK(wires.get(caller, "k") == (is_held ? "42" : "1"));
+}
+
+// Seed 3.
+TEST_CASE("distant holder: an atomic call's fetch outwaits a link whose round trip is not measured yet") {
+  Wires wires;
+  Node& caller = wires.add();
+  wires.run(1s);
+  wires.set(caller, "k", "41");
+  DistantHolder::drop_values(caller);
+  Wires::Stranger& far = wires.stranger(caller);
+  Hello hello = hello_of(wires, caller);
+  hello.region = "far";
+  wires.say(far, hello);
+  const crdt::Operation increment{
+      .key = "k", .action = crdt::Operation::Action::increment, .amount = 1, .ttl = hour};
+  wires.act(caller, [&](Engine& engine, Now at) {
+    REQUIRE_FALSE(engine.decide(at, {CallId{1}, increment, {.timeout = 250ms}}));
+  });
+  wires.run(400ms);
+  wires.say(far, Fetched{.missing = {caller.store->hash("k")}});
+  wires.run(10ms);
+  REQUIRE(caller.decisions.size() == 1);
+  CHECK(caller.decisions.front().outcome == Outcome::written);
+}
+
 }  // namespace
 }  // namespace geolru::gossip
