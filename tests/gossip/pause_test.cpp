@@ -88,12 +88,13 @@ TEST_CASE_METHOD(Pausing, "pause: a set that is repeated at the next member beat
   for (Node* node : {second, third}) CHECK(wires.get(*node, "session") == "Grace");
 }
 
-TEST_CASE_METHOD(Pausing, "pause: a renewal waits 25 ms for a silent decider, and not again", "[decide]") {
+TEST_CASE_METHOD(Pausing, "pause: a renewal outwaits a short pause of its decider, and not again",
+                 "[decide]") {
   const auto decides = [](const Node* node) { return node->member().decides(node->store->hash("session")); };
   Node& decider = decides(first) ? *first : decides(second) ? *second : *third;
   Node& caller = &decider == first ? *second : *first;
   wires.suspend(decider);
-  for (const Ms wait : {30ms, 1ms}) {
+  for (const auto& [least, most] : {std::pair{200ms, 225ms}, std::pair{0ms, 1ms}}) {
     const SteadyMs began = wires.steady;
     std::optional<Decision> decision;
     wires.act(caller, [&](Engine& engine, Now at) {
@@ -101,7 +102,8 @@ TEST_CASE_METHOD(Pausing, "pause: a renewal waits 25 ms for a silent decider, an
     });
     if (!decision) REQUIRE(wires.run_until([&] { return !caller.decisions.empty(); }));
     CHECK((decision ? *decision : std::exchange(caller.decisions, {}).front()).outcome <= Outcome::kept);
-    CHECK(wires.steady - began <= wait);
+    CHECK(wires.steady - began >= least);
+    CHECK(wires.steady - began <= most);
   }
   CHECK(ttl_on(caller) > 29min);
 }
@@ -162,6 +164,56 @@ TEST_CASE_METHOD(Pausing, "pause: after a long stall, writes take a new link if 
   CHECK(outcome_of(set("k", "2"), is_dead ? 600ms : 10ms) == Outcome::written);
   wires.run(10ms);
   CHECK(wires.get(*third, "k") == "2");
+}
+
+/// The follower has a copy of "k", and none of "other".
+struct DoubtedCopy : Pausing {
+  DoubtedCopy() {
+    write(*first, "k", "copy");
+    write(*third, "other", "v");
+    REQUIRE(read("k") == "copy");
+    wires.run(2s);
+  }
+  void doubt_member() {
+    wires.suspend(*first);
+    REQUIRE(read("other") == "v");
+    wires.run(100ms);
+    REQUIRE(read("other") == "v");
+    REQUIRE_FALSE(is_trusted(*follower));
+  }
+};
+
+TEST_CASE_METHOD(DoubtedCopy, "pause: a read of a copy is hedged behind a pending erase of a tag",
+                 "[follow]") {
+  doubt_member();
+  write(*third, "k", "newer");
+  delegate({}, forwarded::Erase{{crdt::tag_hash(follower->store->tag("unrelated"))}});
+  CHECK(read("k", {}, 10ms) == "newer");
+  CHECK(read("other") == "waits");
+}
+
+TEST_CASE_METHOD(DoubtedCopy,
+                 "pause: the copy answers a plain read or load after 25 ms without a hedge's value",
+                 "[follow]") {
+  doubt_member();
+  wires.suspend(*second);
+  CHECK(read("k", {}, 20ms) == "waits");
+  CHECK(read("k", {}, 30ms) == "copy");
+  CHECK(outcome_of(load("k"), 30ms) == Outcome::kept);
+  CHECK(read("k", {.patience = 1s}) == "waits");
+
+  wires.suspend(*first, false);
+  wires.suspend(*second, false);
+  wires.run(1s);
+  CHECK(time_to_confirm(*third, "k") < 20ms);  // No load is left open.
+}
+
+TEST_CASE_METHOD(DoubtedCopy, "pause: a follower that has stalled itself answers no read from a copy",
+                 "[follow]") {
+  doubt_member();
+  wires.suspend(*second);
+  pause(*follower, 150ms);
+  CHECK(read("k") == "waits");
 }
 
 }  // namespace

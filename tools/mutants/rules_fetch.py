@@ -57,7 +57,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "      static_cast<void>(replica_.revive(now, link, record, {.is_missed = true}));\n", ""),
     ("fetch: a peer that did not answer is not asked again before it was heard from",
      "gossip/fetch/fetch_source_selector.cpp",
-     "  if (link->activity.is_unresponsive(now.steady, options_.fetch_timeout)) return nullptr;\n", ""),
+     "link->activity.is_unresponsive(now.steady, patience)", "false"),
     ("fetch: a congested peer is skipped after a timeout", "gossip/fetch/fetcher.cpp",
      "if (!attempt.answered) sources_.on_timeout(attempt.source.link);", "static_cast<void>(attempt);"),
     ("fetch: a late peer is asked last", "gossip/fetch/fetch_source_selector.cpp",

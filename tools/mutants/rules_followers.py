@@ -90,7 +90,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "if (addresses.empty()) return;", ""),
     ("hedges: none overtakes a pending write", HEDGES, "scan_.written.contains(hash)", "false"),
     ("hedges: none overtakes a listed write", HEDGES, "listed_.may_change(hash)", "false"),
-    ("hedges: none overtakes a pending clear", HEDGES, "if (scan_.has_group_erase ||", "if (false ||"),
+    ("hedges: none overtakes a pending clear", HEDGES, "if (scan_.has_group_erase &&", "if (false &&"),
     ("hedges: a look is sent as a read", HEDGES, "std::exchange(read->is_look, false)", "false"),
     ("hedges: those that gain nothing have a budget", "gossip/follow/follower/hedge_budget.hpp",
      "return calls_ > 0;", "return true;"),

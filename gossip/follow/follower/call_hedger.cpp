@@ -42,7 +42,8 @@ void CallHedger::scan_new_calls(Now now) {
     note_pending_write(call);
     if (hedges_.contains(call.id()) || !may_be_hedged(call)) continue;
     const crdt::KeyHash hash = call.key_hash(store_);
-    if (scan_.has_group_erase || scan_.written.contains(hash) || listed_.may_change(hash)) continue;
+    if (scan_.written.contains(hash) || listed_.may_change(hash)) continue;
+    if (scan_.has_group_erase && !copy_for(now, call)) continue;
     // A call that was not sent to the first member adds no load, so it needs no budget.
     if (call.phase() == PendingCall::Phase::unsent || budget_.is_left()) send_hedge(now, call);
   }
@@ -109,8 +110,7 @@ std::optional<PendingCallResult> CallHedger::on_answer(Now now, const PendingCal
   answer.outcome == Outcome::granted ? second_.add_grant(call.id(), hash) : end_hedge(call);
   hedges_[call.id()] = prober_.is_calm() ? Hedge::ended : Hedge::paid_off;
   ++stats_.hedges_won;
-  if (is_load && call.phase() == PendingCall::Phase::sent)
-    outbox_.send(attachment_.member()->link, withdrawal_of(call));
+  withdraw_from_first(call);
   return PendingCallResult{
       .decision = {.outcome = answer.outcome,
                    .entry = record.has_value ? crdt::copy_entry(record) : crdt::BlockRef{}},
@@ -123,6 +123,27 @@ PendingCallResult CallHedger::on_load_result_answer(Now now, const PendingCall& 
   second_.end_grant(std::get<forwarded::Loaded>(call.kind()).load);
   static_cast<void>(copies_.take_second(now, call.key_hash(store_), answer, second_.watermarks()));
   return {.decision = {.outcome = answer.outcome}};
+}
+
+std::optional<crdt::Outgoing> CallHedger::copy_for(Now now, const PendingCall& call) const {
+  // A load in another mode has rejected the copy, or belongs to a batch that has fetched the key before.
+  const auto* const load = std::get_if<forwarded::Load>(&call.kind());
+  if (!may_be_hedged(call) || call.is_checked_read() ||
+      (load != nullptr && load->mode != forwarded::Load::Mode::shared))
+    return std::nullopt;
+  const WallMs time = store_.clock().now(copies_.member_time(now));
+  std::optional<crdt::Outgoing> copy = store_.peek(call.key_hash(store_));
+  return copy && store_.serves(*copy, time) && copy->block->fresh_until() > time ? copy : std::nullopt;
+}
+
+PendingCallResult CallHedger::answer_with_copy(const PendingCall& call, const crdt::Outgoing& copy) {
+  withdraw_from_first(call);
+  return {{.outcome = Outcome::kept, .entry = copy.block}, copy.meta};
+}
+
+void CallHedger::withdraw_from_first(const PendingCall& call) {
+  if (is<forwarded::Load>(call.kind()) && call.phase() == PendingCall::Phase::sent)
+    outbox_.send(attachment_.member()->link, withdrawal_of(call));
 }
 
 /// Stops waiting for the second member's answer. That member holds up confirmations until a load is withdrawn.

@@ -13,6 +13,9 @@ namespace geolru::gossip {
 /// usable answer ends the call. A call is hedged at most once, and never overtakes an earlier write that may change
 /// its key. A hedge is `asked` only while the second link lasts. A load ends at the member that has granted it, and is
 /// withdrawn from the other member.
+///
+/// A read of a key that has a copy is a call only because the follower doubts its copies. Like a hit, it does not wait
+/// for a pending erase of a tag.
 class CallHedger : Component {
  public:
   CallHedger(Context& context, const MemberAttachment& attachment, const LatenessProber& prober,
@@ -47,6 +50,10 @@ class CallHedger : Component {
   /// Called with the second member's answer to a loader's result, which always ends the call.
   [[nodiscard]] PendingCallResult on_load_result_answer(Now now, const PendingCall& call,
                                                         const FollowerUpdate& answer);
+  /// Returns the copy that would have made a hit of this call, if the call is a plain read or a load.
+  [[nodiscard]] std::optional<crdt::Outgoing> copy_for(Now now, const PendingCall& call) const;
+  /// Ends a call with the result of copy_for().
+  [[nodiscard]] PendingCallResult answer_with_copy(const PendingCall& call, const crdt::Outgoing& copy);
   /// Called with every call just before it leaves the table. Withdraws the call's hedge, and charges the budget if
   /// the hedge has gained nothing.
   void on_call_ended(const PendingCall& call);
@@ -66,6 +73,7 @@ class CallHedger : Component {
   void note_pending_write(const PendingCall& call);
   void send_hedge(Now now, const PendingCall& call);
   void end_hedge(const PendingCall& call);
+  void withdraw_from_first(const PendingCall& call);
 
   const MemberAttachment& attachment_;
   const LatenessProber& prober_;

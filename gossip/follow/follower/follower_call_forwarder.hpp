@@ -56,6 +56,7 @@ class FollowerCallForwarder : Component {
 
   [[nodiscard]] bool loads_alone(const PendingCall& call) const;
   [[nodiscard]] bool keeps_copy(const PendingCall& call) const;
+  bool falls_back_to_copy(Now now, const PendingCall& call);
   void on_answer(Now now, PendingCall& call, const FollowerUpdate& answer);
   void on_confirmed(const PendingCall& call);
   void outwait_write(SteadyMs sent_at);

@@ -41,8 +41,10 @@ class FollowerPostStallVerifier : Component {
   void on_second_update(Now now);
 
  private:
-  void begin_doubt(Now now,
-                   PostStallVerificationState::Round round = PostStallVerificationState::Round::first);
+  using Cause = PostStallVerificationState::Cause;
+  using Round = PostStallVerificationState::Round;
+
+  void begin_doubt(Now now, Cause cause, Round round = Round::first);
 
   MemberAttachment& attachment_;
   LatenessProber& prober_;

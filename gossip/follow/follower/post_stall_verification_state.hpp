@@ -12,6 +12,7 @@ namespace geolru::gossip {
 
 class PostStallVerificationState {
  public:
+  enum class Cause : std::uint8_t { own_stall, paused_member };
   enum class Round : std::uint8_t { first, first_of_two, second };
 
   /// Called when a member has attached the follower.
@@ -33,19 +34,22 @@ class PostStallVerificationState {
   }
 
   /// Begins a doubt, and returns the id of the probe that will end it.
-  [[nodiscard]] CallId begin_doubt(Round round) {
-    is_pending_ = true;
+  [[nodiscard]] CallId begin_doubt(Cause cause, Round round) {
+    cause_ = cause;
     round_ = round;
     return CallId{++last_probe_};
   }
   void on_acknowledged() { round_ = std::max(round_, Round::first_of_two); }
   [[nodiscard]] bool needs_second_probe() const { return round_ == Round::first_of_two; }
-  [[nodiscard]] bool is_pending() const { return is_pending_; }
+  /// Returns nullopt unless a doubt is pending.
+  [[nodiscard]] std::optional<Cause> cause() const { return cause_; }
+  [[nodiscard]] bool is_pending() const { return cause_.has_value(); }
   [[nodiscard]] bool is_ended_by(CallId answered) const {
-    return is_pending_ && answered == CallId{last_probe_};
+    return is_pending() && answered == CallId{last_probe_};
   }
   void end_doubt() {
-    is_pending_ = is_redialling_ = false;
+    cause_.reset();
+    is_redialling_ = false;
     distrusted_since_.reset();
   }
 
@@ -66,7 +70,7 @@ class PostStallVerificationState {
 
   /// See Engine::trusted_until().
   [[nodiscard]] SteadyMs trusted_until() const {
-    return is_pending_ ? SteadyMs{} : watchdog_ ? watchdog_->trusted_until() : SteadyMs::max();
+    return is_pending() ? SteadyMs{} : watchdog_ ? watchdog_->trusted_until() : SteadyMs::max();
   }
   [[nodiscard]] SteadyMs deadline() const { return watchdog_ ? watchdog_->due() : SteadyMs::max(); }
 
@@ -76,7 +80,8 @@ class PostStallVerificationState {
   std::optional<OwnStoreTrustDeadline> watchdog_;  // Empty without a member.
   std::optional<SteadyMs> distrusted_since_;
   Round round_ = Round::first;
-  bool is_pending_ = false, was_heard_ = false, is_redialling_ = false;
+  std::optional<Cause> cause_;
+  bool was_heard_ = false, is_redialling_ = false;
 };
 
 }  // namespace geolru::gossip
