@@ -47,6 +47,15 @@ TEST_CASE("tags: an entry without the tag predates its erase until it is written
   CHECK_FALSE(cache.predates_erase("old", "books"));
 }
 
+TEST_CASE("tags: an erase works with a capacity far beyond the machine's memory", "[lib][tags]") {
+  Cache cache{{.capacity_bytes = std::size_t{1} << 46, .capacity_entries = GENERATE(0U, 10'000U)}};
+  cache.set("tagged", "v", {.tags = {"prices"}});
+  cache.set("plain", "v");
+  cache.erase_tag("prices");
+  CHECK_FALSE(cache.contains("tagged"));
+  CHECK(cache.contains("plain"));
+}
+
 TEST_CASE("tags: more than eight different ones are refused, and nothing is written", "[lib][tags]") {
   Cache cache{{}};
   cache.set("k", "eight", {.tags = {"", "1", "2", "3", "4", "5", "6", "7", "7"}});
