@@ -25,6 +25,7 @@
 #include "demo/sim/scenarios/outages.hpp"
 #include "demo/sim/scenarios/roaming.hpp"
 #include "demo/sim/scenarios/room.hpp"
+#include "demo/sim/scenarios/short_pause.hpp"
 #include "demo/sim/scenarios/slow_link.hpp"
 #include "demo/sim/scenarios/thaw.hpp"
 #include "demo/sim/scenarios/unfit.hpp"
@@ -76,6 +77,7 @@ constexpr auto scripts = std::to_array<Script>({
        return check_unfit(static_cast<Unfit>(f.seed % unfit_faults), f.seed, out);
      }},
     {"sessions of roaming users checked", 2, 0, with_seed<check_roaming>},
+    {"atomic calls checked beside short pauses", 1, 0, with_seed<check_short_pauses>},
 });
 
 Tally tally_of(Cluster& cluster) {
