@@ -270,6 +270,7 @@ Faults Faults::drawn(std::uint64_t seed) {
   if (f.bytes_per_s >= 200'000) f.line_bytes_per_s = f.bytes_per_s;
   f.are_rings_short = seed % 5 == 2;
   if (seed % 13 == 6 || seed % 13 == 9) leave_room(f);
+  if (f.delay_far == 150ms && seed % 17 > 8) f.delay_far = 200ms;
   return f;
 }
 

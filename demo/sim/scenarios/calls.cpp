@@ -35,6 +35,7 @@ Faults draw_call_faults(std::uint64_t seed, bool is_full) {
     *rate = random.pick({0U, 10U, 30U});
   faults.cut_max = Ms{4'000};
   faults.down_max = Ms{2'000};
+  faults.delay_far = Us{random.pick({20'000, 20'000, 110'000, 200'000})};
   return faults;
 }
 
