@@ -13,7 +13,7 @@
 #include "crdt/memory/thread_number.hpp"
 #include "gossip/transport/close_on_fork_registry.hpp"
 #include "gossip/transport/housekeeper.hpp"
-#include "lib/load/flights.hpp"
+#include "lib/load/flight_leader.hpp"
 
 namespace geolru {
 namespace {
@@ -64,7 +64,7 @@ ForkRegistration::~ForkRegistration() {
 
 void ForkRegistration::before() NOT_CHECKED {
   mutex.lock();
-  Flights::before_fork();
+  FlightLeader::before_fork();
   gossip::transport::CloseOnForkRegistry::before_fork();
   gossip::transport::BackgroundPeriodicTask::before_fork();
 }
@@ -72,7 +72,7 @@ void ForkRegistration::before() NOT_CHECKED {
 void ForkRegistration::after_in_parent() NOT_CHECKED {
   gossip::transport::BackgroundPeriodicTask::after_fork(false);
   gossip::transport::CloseOnForkRegistry::after_fork(false);
-  Flights::after_fork();
+  FlightLeader::after_fork(false);
   mutex.unlock();
 }
 
@@ -82,7 +82,7 @@ void ForkRegistration::after_in_child() NOT_CHECKED {
   gossip::transport::CloseOnForkRegistry::after_fork(true);
   crdt::Arena::after_fork_in_child();
   crdt::ThreadNumber::after_fork_in_child();
-  Flights::after_fork();
+  FlightLeader::after_fork(true);
   while (first != nullptr) {
     ForkRegistration* const one = std::exchange(first, first->next_);
     one->next_ = std::exchange(inherited, one);

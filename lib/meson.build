@@ -35,6 +35,7 @@ lib_sources = files(
   'load/blocking.cpp',
   'load/failure_log.cpp',
   'load/fetch_operation.cpp',
+  'load/flight_leader.cpp',
   'load/flights.cpp',
   'load/follower_load.cpp',
   'load/key_load.cpp',

@@ -226,6 +226,7 @@ lib_tests = files(
   'lib/eviction_test.cpp',
   'lib/expiry_test.cpp',
   'lib/fetch_test.cpp',
+  'lib/fiber_test.cpp',
   'lib/fork_test.cpp',
   'lib/health_test.cpp',
   'lib/load_many_test.cpp',

@@ -73,6 +73,9 @@ class EpochDomain {
     }
     Guard(Guard&&) = delete;
 
+    /// Returns true if this guard relies on an earlier guard of its thread, and so protects nothing after that one.
+    [[nodiscard]] bool is_nested() const noexcept { return entry_ == Entered::nested; }
+
     /// Counts a hit of this thread. Returns a number for choosing a sample of the hits; see `golden_step`.
     std::uint32_t count_hit() const noexcept {  // NOLINT(modernize-use-nodiscard): the count is the point.
       if (entry_ != Entered::own_slot) [[unlikely]]

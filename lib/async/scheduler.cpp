@@ -8,49 +8,51 @@
 
 namespace geolru {
 
-/// Records, for its lifetime, that the calling thread polls a job. The lock is released meanwhile.
+/// Records, for its lifetime, that the calling thread polls a job. The lock is released meanwhile. A job may call a
+/// function that yields its fiber, so the records of a thread end in any order.
 class Scheduler::Polling {
  public:
+  /// With `is_needed`, the other jobs depend on this thread.
   Polling(Scheduler& scheduler, bool is_needed, crdt::WaitableLock& lock) NOT_CHECKED : scheduler_{scheduler},
                                                                                         is_needed_{is_needed},
                                                                                         lock_{lock} {
     ++scheduler_.polling_;
+    next_ = std::exchange(scheduler_.newest_poll_, this);
+    if (is_needed_) ++needed_polls;
     lock_.unlock();
   }
   ~Polling() NOT_CHECKED {
-    innermost_ = outer_;
+    if (is_needed_) --needed_polls;
     if (scheduler_.is_inherited()) return;
     lock_.lock();
     --scheduler_.polling_;
+    Polling** place = &scheduler_.newest_poll_;
+    while (*place != this) place = &(*place)->next_;
+    *place = next_;
     if (scheduler_.is_stopping_) scheduler_.changed_.notify_all();
   }
   Polling(Polling&&) = delete;
 
-  /// Returns how many jobs of `scheduler` the calling thread is polling, one within another.
-  [[nodiscard]] static std::size_t on_this_thread(const Scheduler& scheduler) {
+  /// Returns how many jobs of `scheduler` the calling thread is polling. The caller holds the scheduler's lock.
+  [[nodiscard]] static std::size_t on_this_thread(const Scheduler& scheduler) NOT_CHECKED {
     std::size_t count = 0;
-    for (const Polling* each = innermost_; each != nullptr; each = each->outer_)
-      count += &each->scheduler_ == &scheduler ? 1 : 0;
+    for (const Polling* each = scheduler.newest_poll_; each != nullptr; each = each->next_)
+      count += each->thread_ == std::this_thread::get_id() ? 1 : 0;
     return count;
   }
 
-  [[nodiscard]] static bool is_this_thread_needed() {
-    for (const Polling* each = innermost_; each != nullptr; each = each->outer_) {
-      if (each->is_needed_) return true;
-    }
-    return false;
-  }
+  /// Number of this thread's records with `is_needed`, of all schedulers.
+  static inline constinit thread_local int needed_polls = 0;
 
  private:
-  static inline constinit thread_local const Polling* innermost_ = nullptr;
-
   Scheduler& scheduler_;
-  const bool is_needed_;  // The other jobs depend on this thread.
+  const bool is_needed_;
   crdt::WaitableLock& lock_;
-  const Polling* const outer_ = std::exchange(innermost_, this);
+  const std::thread::id thread_ = std::this_thread::get_id();
+  Polling* next_ = nullptr;
 };
 
-bool Scheduler::depends_on_this_thread() { return Polling::is_this_thread_needed(); }
+bool Scheduler::depends_on_this_thread() { return Polling::needed_polls > 0; }
 
 void Scheduler::start_here(std::shared_ptr<Job> job) {
   crdt::WaitableLock lock{mutex_};
@@ -121,7 +123,7 @@ bool Scheduler::run(Job& job, crdt::WaitableLock& lock, bool is_guest) {
     job.state_ = Job::State::polling;
     Poll next;
     {
-      const Polling polling{*this, is_cancelled || is_only_thread || is_host_thread(), lock};
+      Polling polling{*this, is_cancelled || is_only_thread || is_host_thread(), lock};
       next = job.poll(is_cancelled);
       if (!next) node = {};  // The job's destructor may run code of the application, so it gets no lock.
     }
@@ -152,8 +154,8 @@ void Scheduler::work() {
 void Scheduler::stop() {
   std::vector<std::thread> threads;
   {
-    const std::size_t own = Polling::on_this_thread(*this);
     crdt::WaitableLock lock{mutex_};
+    const std::size_t own = Polling::on_this_thread(*this);
     is_stopping_ = true;
     changed_.notify_all();
     for (;;) {

@@ -67,7 +67,8 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   crdt::Mutex mutex_;
   std::condition_variable changed_;
   Agenda agenda_ GUARDED_BY(mutex_);
-  std::size_t polling_ GUARDED_BY(mutex_) = 0;  // Number of jobs that are being polled, on any thread.
+  std::size_t polling_ GUARDED_BY(mutex_) = 0;         // Number of jobs that are being polled, on any thread.
+  Polling* newest_poll_ GUARDED_BY(mutex_) = nullptr;  // The head of the list of those polls.
   std::vector<std::thread> threads_ GUARDED_BY(mutex_);
   std::function<void()> ring_ GUARDED_BY(mutex_);  // Empty unless the application hosts the jobs.
   bool is_stopping_ GUARDED_BY(mutex_) = false;

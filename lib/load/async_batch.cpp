@@ -3,6 +3,7 @@
 #include <stdexcept>
 
 #include "lib/load/async_calls.hpp"
+#include "lib/load/flight_leader.hpp"
 #include "lib/load/promise.hpp"
 
 namespace geolru {

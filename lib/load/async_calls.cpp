@@ -9,6 +9,7 @@
 #include "gossip/transport/callbacks.hpp"
 #include "lib/forking.hpp"
 #include "lib/load/fetch_operation.hpp"
+#include "lib/load/flight_leader.hpp"
 #include "lib/load/promise.hpp"
 
 namespace geolru {

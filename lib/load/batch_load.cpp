@@ -3,6 +3,8 @@
 #include <stdexcept>
 #include <unordered_map>
 
+#include "lib/load/flight_leader.hpp"
+
 namespace geolru {
 
 BatchLoad::BatchLoad(Core& core, std::vector<Miss> misses, std::vector<DueHit> due, const SetOptions& options,

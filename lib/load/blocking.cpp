@@ -1,6 +1,7 @@
 #include "lib/load/blocking.hpp"
 
 #include "lib/async/scheduler.hpp"
+#include "lib/load/flight_leader.hpp"
 
 namespace geolru {
 namespace {
@@ -11,14 +12,22 @@ void await_turn_to_load(Core& core, auto& load, auto sharer, const SetOptions& o
   // A thread that flights may depend on must not wait for them without a timeout.
   const bool may_deadlock =
       !options.wait_at_most && (Scheduler::depends_on_this_thread() || core.is_host_thread());
+  auto sharing = may_deadlock ? Flights::Sharing::own_only : Flights::Sharing::any;
   std::optional<FlightWait> waiting;
   sleeper.block_on([&] {
     waiting.reset();
-    const Poll until = load.advance(may_deadlock ? Flights::Sharing::own_only : Flights::Sharing::any);
-    if (const KeyLoad* waiter = until ? sharer() : nullptr;
-        waiter != nullptr && waiter->deadline() == no_deadline)
-      waiting.emplace(waiter->flight());
-    return until;
+    for (;;) {
+      const Poll until = load.advance(sharing);
+      KeyLoad* const waiter = until ? sharer() : nullptr;
+      if (waiter == nullptr) return until;
+      if (!FlightLeader::is_any_suspended() || FlightLeader::includes(waiter->flight())) {
+        if (waiter->deadline() == no_deadline) waiting.emplace(waiter->flight());
+        return until;
+      }
+      // The flight may need another fiber of this thread, so the call runs its own loader.
+      sharing = Flights::Sharing::own_only;
+      waiter->join_again();
+    }
   });
 }
 

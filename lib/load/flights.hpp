@@ -90,55 +90,10 @@ class Flight {
   std::optional<Outcome> outcome_ GUARDED_BY(mutex_);
 };
 
-/// Records, for its lifetime, the flights whose loader the calling thread runs. FlightWait uses these
-/// records to detect deadlocks. They cover the whole process, since a loader may use other caches.
-class FlightLeader {
- public:
-  FlightLeader();
-  ~FlightLeader();
-  FlightLeader(FlightLeader&&) = delete;
-
-  /// The flight must outlive this object.
-  void add(Flight& flight) { flight.next_led_ = std::exchange(first_, &flight); }
-
-  /// Returns whether the calling thread runs the loader of `flight`.
-  [[nodiscard]] static bool includes(const Flight& flight);
-  /// The same, but looks no further out than a FlightLeader without flights. That marks a callback, which is no
-  /// part of the loader that happens to run it by fulfilling a promise.
-  [[nodiscard]] static bool is_loader_of(const Flight& flight);
-
- private:
-  friend class FlightWait;
-  Flight* first_ = nullptr;
-  const FlightLeader* const outer_;  // The enclosing load of this thread, or null.
-};
-
-/// Records, for its lifetime, that the flights which the calling thread leads wait for another flight.
-class FlightWait {
- public:
-  /// Throws std::logic_error if the wait would never end, because the leader of `flight` waits for the
-  /// calling thread, directly or through other flights.
-  explicit FlightWait(const Flight& flight);
-  ~FlightWait();
-  FlightWait(FlightWait&&) = delete;
-
- private:
-  friend class FlightLeader;
-  template <typename Visit>
-  static void for_each_led(Visit visit);
-};
-
-/// Throws the std::logic_error of a loader that waits for itself.
-[[noreturn]] void refuse_own_key();
-
 /// The flights of one cache.
 class Flights {
  public:
   Flights(crdt::CallerStore& store, const gossip::CacheToEnginePort& port) : store_{store}, port_{port} {}
-
-  /// The forking thread calls these around a fork.
-  static void before_fork();
-  static void after_fork();
 
   /// One caller's part in a flight.
   struct Seat {
@@ -150,8 +105,8 @@ class Flights {
   /// Which flights a caller shares.
   enum class Sharing : std::uint8_t {
     any,
-    /// Only those whose loader the calling thread runs, where FlightWait then reports the cycle. For a blocking
-    /// call on the callback thread, which any other flight may need in order to end.
+    /// Only those whose loader encloses the call, where FlightWait then reports the cycle. For a blocking call on a
+    /// thread that any other flight may need in order to end: the callback thread, or one with a suspended loader.
     own_only,
   };
 

@@ -54,11 +54,12 @@ void LoadPromise::set_exception(std::exception_ptr error) {
 
 Callback<> AsyncForms::begin_leavable(const Callback<>& begin) {
   using Receiver = LoadPromise::Receiver;
+  // An earlier pointer is not restored, because it may lead to the stack of a fiber that has ended meanwhile.
   struct Scope {
-    ~Scope() { Receiver::next_begun_ = outer; }
+    ~Scope() { Receiver::next_begun_ = nullptr; }
     std::weak_ptr<Receiver> begun;
-    std::weak_ptr<Receiver>* const outer = std::exchange(Receiver::next_begun_, &begun);
   } scope;
+  Receiver::next_begun_ = &scope.begun;
   begin();
   if (scope.begun.expired()) return {};
   return [begun = std::move(scope.begun)] {

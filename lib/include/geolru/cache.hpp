@@ -129,7 +129,7 @@ class GEOLRU_API Cache {
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag. A tagged
   /// value may go unstored if, while the loader runs, more than 32,768 tags are erased, or more than one tag
-  /// for each 8 KiB of capacity.
+  /// for each 8 KiB of capacity or for each 16 of `capacity_entries`.
   ///
   /// While a member of the region pauses, the call waits if a follower of that member is loading the key.
   /// Otherwise it waits for that member only as long as a loader usually takes, so that a slow database gets
@@ -140,6 +140,9 @@ class GEOLRU_API Cache {
   /// std::length_error if the key or the value is too long, std::invalid_argument for bad options, and
   /// std::logic_error if the loader waits for itself: it loads its own key again, directly or through loaders
   /// of other threads or caches.
+  ///
+  /// The loader may yield its fiber. Waiting would block the whole thread, so while a loader is suspended, the other
+  /// fibers of its thread run their own loaders instead of sharing a load. `get_or_load_async` shares it.
   template <typename Loader>
   std::optional<Value> get_or_load(std::string_view key, Loader&& loader, SetOptions options = {}) {
     static_assert(ByteLoader<Loader>,
@@ -231,7 +234,7 @@ class GEOLRU_API Cache {
   /// count. Returns false on a miss. Faster than `get` where threads read the same large value at once.
   ///
   /// The view is valid only during the call. `reader` holds no lock, and may throw and use the cache. Keep it
-  /// brief, since the cache frees no replaced value while it runs, and do not switch fibers in it.
+  /// brief, since the cache frees no replaced value while it runs, and do not move its fiber to another thread.
   template <std::invocable<std::string_view> Reader>
   bool read(std::string_view key, Reader&& reader) {
     auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
