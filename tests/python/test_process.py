@@ -238,6 +238,23 @@ def test_greenlets_of_gevent_share_a_load_without_blocking_each_other():
     """), {"PYTHONWARNINGS": "ignore"}) == "key key key 1 None"
 
 
+def test_greenlets_of_gevent_share_the_keys_of_a_batch_whose_loader_has_yielded():
+    assert output_of(python("""
+        import gevent.monkey; gevent.monkey.patch_all()
+        import gevent, geolru
+        cache, loads = geolru.Cache(), []
+        def load_many(keys):
+            loads.append(keys)
+            while not cache.stats().loads_shared:
+                gevent.sleep(0.01)
+            return {key: key.upper() for key in keys}
+        callers = [gevent.spawn(cache.get_or_load_many, ["a", "b"], load_many),
+                   gevent.spawn(cache.get_or_load_many, ["c"], load_many),
+                   gevent.spawn(cache.get_or_load, "a", loads.append)]
+        print(*(caller.get() for caller in callers), len(loads))
+    """), {"PYTHONWARNINGS": "ignore"}) == "{'a': 'A', 'b': 'B'} {'c': 'C'} A 2"
+
+
 def test_the_greenlets_that_a_forked_worker_inherits_leave_its_parent_alone():
     assert output_of(python("""
         import gevent.monkey; gevent.monkey.patch_all()

@@ -3,7 +3,11 @@
 #include <condition_variable>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
+
+#include <geolru/async_forms.hpp>
 
 #include "bindings/python/core/box.hpp"
 #include "bindings/python/core/convert.hpp"
@@ -17,11 +21,14 @@ using Outcome = LoadReport::Outcome;
 /// The duty to run a loader. If it is dropped unfulfilled, the waiters start again.
 class Promise {
  public:
-  explicit Promise(LoadPromise promise) : promise_{std::move(promise)} {}
+  Promise(LoadPromise promise, AsyncForms::Keys keys)
+      : promise_{std::move(promise)}, keys_{keys.begin(), keys.end()} {}
   Promise(Promise&&) = delete;
   ~Promise() { abandon(); }
 
   [[nodiscard]] bool has_ended() const { return !promise_; }
+  /// Returns the keys for a loader of many keys.
+  [[nodiscard]] const std::vector<std::string>& keys() const { return keys_; }
   [[nodiscard]] LoadPromise take() {
     if (!promise_) raise(PyExc_RuntimeError, "geolru: this load has already ended");
     return std::move(promise_);
@@ -33,6 +40,7 @@ class Promise {
 
  private:
   LoadPromise promise_;
+  const std::vector<std::string> keys_;
 };
 using SharedPromise = std::shared_ptr<Promise>;
 
@@ -45,11 +53,12 @@ Ref wrap_promise(SharedPromise promise) {
 /// The meeting point of the library's callbacks and the Python caller. Thread-safe. A call has two events:
 /// the library may ask for the loader, and the call then ends. A hit that is due for a refresh has its value
 /// at once, and ends with the refresh. Python collects the events with wait(), or has them posted.
-/// If a miss finds such a value on another node, the call ends, and a *sequel* stands for the hit.
+/// If a miss finds such a value on another node, the call ends, and a *sequel* stands for the hit. A load of
+/// many keys may ask for its loader several times.
 class CallState {
  public:
-  void on_promise(LoadPromise promise) {
-    auto shared = std::make_shared<Promise>(std::move(promise));
+  void on_promise(LoadPromise promise, AsyncForms::Keys keys = {}) {
+    auto shared = std::make_shared<Promise>(std::move(promise), keys);
     if (const auto next = sequel()) return next->on_promise(shared->take());
     std::unique_lock lock{mutex_};
     promise_ = std::move(shared);
@@ -65,6 +74,13 @@ class CallState {
       report = {.outcome = Outcome::loaded, .value = std::move(report.value)};
     }
     report_ = std::move(report);
+    announce(std::move(lock));
+  }
+
+  void on_values(AsyncForms::Values values, std::exception_ptr error) {
+    std::unique_lock lock{mutex_};
+    values_ = std::move(values);
+    report_ = {.outcome = error ? Outcome::failed : Outcome::loaded, .error = std::move(error)};
     announce(std::move(lock));
   }
 
@@ -117,6 +133,13 @@ class CallState {
     if (report_->outcome == Outcome::abandoned) throw Abandoned{};
     if (report_->error) std::rethrow_exception(std::exchange(report_->error, nullptr));
     return std::exchange(report_->value, std::nullopt);
+  }
+
+  /// Like take_outcome(), for a load of many keys.
+  [[nodiscard]] AsyncForms::Values take_values() {
+    static_cast<void>(take_outcome());
+    const std::lock_guard lock{mutex_};
+    return std::move(values_);
   }
 
   /// Posts each event that has not been collected, now or later, as `listener(promise)` or `listener(None)`.
@@ -180,6 +203,7 @@ class CallState {
   std::condition_variable changed_;
   SharedPromise promise_;
   std::optional<LoadReport> report_;
+  AsyncForms::Values values_;
   bool is_loader_released_ = false;
   bool is_handed_over_ = false, is_miss_ = false, is_closed_ = false;
   std::shared_ptr<CallState> sequel_;
@@ -262,6 +286,24 @@ Ref call_is_verification(Call& call, Arguments) { return to_python(call.state->i
 
 Ref call_result(Call& call, Arguments) { return to_python(call.state->take_outcome()); }
 
+Ref call_results(Call& call, Arguments) {
+  return list_of(call.state->take_values(),
+                 [](const std::optional<Value>& value) { return to_python(value); });
+}
+
+Ref promise_keys(SharedPromise& promise, Arguments) { return list_of(promise->keys(), to_bytes); }
+
+/// Takes a tuple with (key, bytes, options) for each key that the loader has found.
+void promise_fulfil_many(SharedPromise& promise, Arguments arguments) {
+  detail::LoadedEntries loaded;
+  for (Py_ssize_t i = 0; i < PyTuple_Size(arguments[0]); ++i) {
+    PyObject* const row = item_of(arguments[0], i);
+    loaded.emplace_back(key_of(item_of(row, 0)), loaded_of(item_of(row, 1), item_of(row, 2)));
+  }
+  LoadPromise taken = promise->take();
+  without_gil([&] { AsyncForms::set_entries(taken, std::move(loaded)); });
+}
+
 void promise_fulfil(SharedPromise& promise, Arguments arguments) {
   if (arguments[0] == Py_None) return promise->take().set_value(std::nullopt);
   Loaded loaded = loaded_of(arguments[0], arguments[1]);
@@ -294,18 +336,33 @@ std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptio
   return Box<Call>::wrap(std::make_unique<Call>(std::move(state)));
 }
 
+Ref begin_load_many(Cache& cache, std::span<const std::string_view> keys, SetOptions options) {
+  const auto state = std::make_shared<CallState>();
+  Ref call = Box<Call>::wrap(std::make_unique<Call>(state));
+  options.wait_at_most = Ms::zero();
+  const auto source = [state](AsyncForms::Keys missed, LoadPromise promise) {
+    state->on_promise(std::move(promise), missed);
+  };
+  const auto done = [state](AsyncForms::Values values, std::exception_ptr error) {
+    state->on_values(std::move(values), std::move(error));
+  };
+  without_gil([&] { AsyncForms::load_many(cache, keys, source, done, std::move(options), {}, nullptr); });
+  return call;
+}
+
 void define_call(PyObject* module) {
   add_functions(module, {entry<close_call>("close_call")});
   Box<Call>::define(
       module, "geolru._core.Call",
       {entry<call_hit>("hit"), entry<call_sequel>("sequel"), entry<call_wait>("wait"),
        entry<call_listen>("listen"), entry<call_detach>("detach"), entry<call_has_loaded>("has_loaded"),
-       entry<call_result>("result"), entry<call_has_timed_out>("has_timed_out"),
-       entry<call_is_verification>("is_verification")});
+       entry<call_result>("result"), entry<call_results>("results"),
+       entry<call_has_timed_out>("has_timed_out"), entry<call_is_verification>("is_verification")});
   Box<SharedPromise>::define(
       module, "geolru._core.Promise",
-      {entry<promise_fulfil>("fulfil"), entry<promise_fail>("fail"), entry<promise_abandon>("abandon"),
-       entry<promise_note_caller_left>("note_caller_left")});
+      {entry<promise_keys>("keys"), entry<promise_fulfil>("fulfil"),
+       entry<promise_fulfil_many>("fulfil_many"), entry<promise_fail>("fail"),
+       entry<promise_abandon>("abandon"), entry<promise_note_caller_left>("note_caller_left")});
 }
 
 }  // namespace geolru::python

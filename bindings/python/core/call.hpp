@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <span>
 #include <string_view>
 #include <variant>
 
@@ -16,6 +17,10 @@ namespace geolru::python {
 /// Returns the value for a hit, and a `_core.Call` for a miss or for a hit that starts a refresh.
 [[nodiscard]] std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptions options,
                                                   RefreshMode mode);
+
+/// Returns a `_core.Call`, which yields a promise for each group of missed keys. It does not wait for the loads of other
+/// callers, and has None or a stale value for their keys.
+[[nodiscard]] Ref begin_load_many(Cache& cache, std::span<const std::string_view> keys, SetOptions options);
 
 /// The longest time for which a wait ignores signals.
 inline constexpr std::chrono::milliseconds signal_interval{50};

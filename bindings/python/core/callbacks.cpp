@@ -1,7 +1,6 @@
 // bindings/python/core/callbacks.cpp – the methods of `_core.Node` that take a Python function.
 #include "bindings/python/core/node.hpp"
 
-#include <span>
 #include <string>
 
 #include <geolru/watch.hpp>
@@ -30,35 +29,6 @@ Ref event_fields(const Event& event) {
       .add("value", event.value)
       .add("local", event.local)
       .take();
-}
-
-/// Calls `load(keys as bytes)`, which returns a tuple of (key, bytes, options) for each key that it found.
-std::vector<std::pair<std::string, Loaded>> call_batch_loader(PyObject* load,
-                                                              std::span<const std::string_view> keys) {
-  try {
-    const Ref rows{call_function(load, list_of(keys, to_bytes).get())};
-    std::vector<std::pair<std::string, Loaded>> loaded;
-    for (Py_ssize_t i = 0; i < PyTuple_Size(rows.get()); ++i) {
-      PyObject* const row = item_of(rows.get(), i);
-      loaded.emplace_back(key_of(item_of(row, 0)), loaded_of(item_of(row, 1), item_of(row, 2)));
-    }
-    return loaded;
-  } catch (const ErrorIsSet&) {
-    throw LoaderError{take_error().get()};
-  }
-}
-
-Ref node_load_many(Node& node, Arguments arguments) {
-  const std::vector<std::string_view> keys = keys_of(arguments[0]);
-  PyObject* const load = arguments[1];
-  SetOptions options = set_options_of(arguments[2]);
-  options.wait_at_most = Ms::zero();  // Python waits for other callers' loads, where Ctrl-C works.
-  PyThreadState* const state = PyThreadState_Get();
-  const auto loader = [&](std::span<const std::string_view> missed) {
-    return with_gil(state, [&] { return call_batch_loader(load, missed); });
-  };
-  return list_of(without_gil([&] { return node.cache().get_or_load_many(keys, loader, options); }),
-                 [](const std::optional<Value>& value) { return to_python(value); });
 }
 
 Ref node_update(Node& node, Arguments arguments) {
@@ -94,9 +64,7 @@ Ref node_watch(Node& node, Arguments arguments) {
 
 }  // namespace
 
-Methods callback_methods() {
-  return {entry<node_load_many>("load_many"), entry<node_update>("update"), entry<node_watch>("watch")};
-}
+Methods callback_methods() { return {entry<node_update>("update"), entry<node_watch>("watch")}; }
 
 void define_watch(PyObject* module) { Box<Watching>::define(module, "geolru._core.Watch"); }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "bindings/python/core/call.hpp"
 #include "bindings/python/core/convert.hpp"
 
 namespace geolru::python {
@@ -47,6 +48,10 @@ Ref node_hit(Node& node, Arguments arguments) {
   if (flag_of(arguments[1]) && node.cache().has_stalled()) return Ref::none();
   const std::optional<FetchedEntry> entry = node.cache().peek(key_of(arguments[0]));
   return entry && !entry->is_hash && node.cache().reuse(*entry) ? to_python(entry->value) : Ref::none();
+}
+
+Ref node_begin_load_many(Node& node, Arguments arguments) {
+  return begin_load_many(node.cache(), keys_of(arguments[0]), set_options_of(arguments[1]));
 }
 
 Ref node_contains(Node& node, Arguments arguments) {
@@ -150,6 +155,7 @@ void define_node(PyObject* module) {
   Methods methods{
       entry<node_get_many>("get_many"),
       entry<node_hit>("hit"),
+      entry<node_begin_load_many>("begin_load_many"),
       entry<node_contains>("contains"),
       entry<node_ttl>("ttl"),
       entry<node_has_tag>("has_tag"),

@@ -6,7 +6,7 @@ from typing import Any
 from .. import _core
 from .._options import EntryOptions, as_bytes
 from .._process import logger
-from .._replica import MISSING
+from .._replica import MISSING, GreenCall, Replica
 from . import _running, _terms, _thread_loads
 from ._terms import NO_ROW, Terms
 
@@ -24,6 +24,25 @@ def _load_one(load: BatchLoader, key: Any) -> Any:
     return _call(load, [key]).get(key, NO_ROW)
 
 
+def _run(replica: Replica, keys: tuple[Any, ...], options: EntryOptions | None,
+         load_rows: Callable[[_core.Promise], None]) -> list[bytes | None]:
+    """Runs the loader outside the library's frames, whose stack a switch of greenlets would overwrite."""
+    call = replica.node.begin_load_many(keys, options)
+    events: _core.Call | GreenCall = call
+    try:
+        while promise := call.wait(0):
+            load_rows(promise)
+        if promise is not None:
+            events = replica.blocking(call)
+            while promise := events.wait():
+                load_rows(promise)
+        return call.results()
+    finally:
+        _core.close_call(call)
+        if isinstance(events, GreenCall):
+            events.close()
+
+
 def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoader,
                      options: EntryOptions | None, terms: Terms) -> dict[Any, Any]:
     replica = cache._for_read()
@@ -31,37 +50,29 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
     asked: set[bytes] = set()
     results: dict[bytes, Any] = {}
     failures: list[str] = []
-    interruptions: list[BaseException] = []
 
-    def load_rows(missed: list[bytes]) -> "tuple[_core.Row, ...]":
-        asked.update(missed)
+    def load_rows(promise: _core.Promise) -> None:
+        """If the loader is interrupted, other callers of its keys load them instead."""
+        asked.update(missed := promise.keys())
         loading = _running.Loading(replica, tuple((replica, key) for key in missed))
         try:
             loading.enter()
             found = _call(load, [given[key] for key in missed])
+            results.update((as_bytes(key), result) for key, result in found.items())
+            promise.fulfil_many(tuple((key, *row) for key, result in found.items()
+                                      if (row := _terms.encoded(replica, result, options, terms))))
         except Exception as error:
             failures.append(repr(error))
-            raise
-        except BaseException as interruption:  # It concerns this caller only.
-            interruptions.append(interruption)
-            raise _core.Abandoned from None
+            if not promise.fail(error):
+                raise
         finally:
             loading.is_active = False
+            promise.abandon()
             loading.leave()
-        results.update((as_bytes(key), result) for key, result in found.items())
-        return tuple((key, *row) for key, result in found.items()
-                     if (row := _terms.encoded(replica, result, options, terms)))
 
     replica.join(keys)
     hits = set(filter(replica.node.contains if replica.role.has_own_entries else replica.node.peek, keys))
-    try:
-        held = replica.node.load_many(keys, load_rows, options)
-    except _core.Abandoned:
-        held = None
-    if interruptions:  # The library may have answered with stale values instead of the exception.
-        raise interruptions.pop()
-    if held is None:
-        return get_or_load_many(cache, keys, load, options, terms)
+    held = _run(replica, keys, options, load_rows)
     if failures:
         logger.warning("The load of a batch failed, so its held values are served: %s", failures[0])
 
@@ -70,7 +81,7 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
         was_asked = as_bytes(key) in asked
         if was_asked and data is None:
             continue
-        # `load_many` does not wait for other callers' loads, and has None or a stale value for their keys.
+        # The batch does not wait for other callers' loads, and has None or a stale value for their keys.
         value = replica.decode(data, False, terms.typed) if was_asked or key in hits else MISSING
         if value is MISSING and as_bytes(key) in results and key not in hits:
             value = _terms.unreadable(replica, key, results[as_bytes(key)], terms)
