@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -163,6 +164,14 @@ std::string peer_address(int descriptor) {
   const Address peer = address_by(getpeername, descriptor);
   if (peer.any.sa_family == AF_UNSPEC) return "?:0";
   return peer.any.sa_family == AF_UNIX ? local_address(descriptor) : address_text(peer);
+}
+
+void keep_alive(int descriptor) {
+  constexpr int on = 1, seconds = 30, probes = 10;
+  setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
+  setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
+  setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+  setsockopt(descriptor, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
 }
 
 bool has_peer_hung_up(int descriptor) {

@@ -41,6 +41,11 @@ void begin_listening(const Socket& socket);
 [[nodiscard]] std::string local_address(int descriptor);
 [[nodiscard]] std::string peer_address(int descriptor);
 
+/// Makes the kernel probe an idle TCP connection every 30 s, and end it after ten probes without an answer. The
+/// probes keep NAT gateways from forgetting the connection. libuv's function would send them a second apart, so
+/// that a short outage would end every idle connection.
+void keep_alive(int descriptor);
+
 /// Returns whether the peer has closed its direction of the connection, also if unread bytes precede that.
 [[nodiscard]] bool has_peer_hung_up(int descriptor);
 

@@ -1,5 +1,8 @@
 """The order in which the server begins TLS handshakes, and keeps connections alive."""
+import ctypes
+import os
 import re
+import socket
 import subprocess
 
 import pytest
@@ -58,3 +61,17 @@ def test_an_idle_connection_is_probed_within_30_seconds(world):
         return subprocess.run(["ss", "-tonH", "state", "established", f"sport = :{server.port}"],
                               check=True, capture_output=True, text=True).stdout
     eventually(lambda: re.search(r"keepalive,([12]?\d|30)sec", timers()))
+
+
+def test_an_idle_connection_is_closed_only_after_five_minutes_of_lost_probes(world):
+    server = world.start()
+    client = server.connect()
+    number = int(re.search(r"\bfd=(\d+)", client("CLIENT", "INFO").decode())[1])
+    process, pidfd_getfd = os.pidfd_open(server.process.pid), 438
+    copy = ctypes.CDLL(None).syscall(pidfd_getfd, process, number, 0)
+    os.close(process)
+    if copy < 0:
+        pytest.skip("this system does not let a parent inspect the sockets of its child")
+    with socket.socket(fileno=copy) as accepted:
+        options = [socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT]
+        assert [accepted.getsockopt(socket.IPPROTO_TCP, each) for each in options] == [30, 30, 10]
