@@ -53,6 +53,18 @@ def test_no_handshake_begins_for_a_client_that_has_hung_up(world):
     assert len(failed_clients(server)) == 1
 
 
+def test_waiting_handshakes_get_as_much_time_as_a_busy_client(world):
+    server, plain, clients = start_with_clients(world, 8)
+    # Each script ends the client's turn. One handshake for each turn would leave most clients waiting.
+    script = b'EVAL "for i = 1, 5e6 do end return 1" 0\r\n'
+    with server.frozen():
+        for client in clients:
+            client.send(BAD_HELLO)
+        plain.send(3 * script + b"CLIENT LIST\r\n")
+    assert [plain.read() for _ in range(3)] == [1, 1, 1]
+    assert len(plain.read().splitlines()) == 1
+
+
 def test_an_idle_connection_is_probed_within_30_seconds(world):
     server = world.start()
     assert server.connect()("PING") == "PONG"
