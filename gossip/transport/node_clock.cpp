@@ -22,6 +22,8 @@ WallMs system_time_at(SteadyMs moment) {
 
 }  // namespace
 
+std::chrono::nanoseconds thread_cpu_time() { return read_exactly(CLOCK_THREAD_CPUTIME_ID); }
+
 /// Every write calls this. Unsigned arithmetic takes half the instructions of chrono's conversions.
 SteadyMs steady_now() {
   timespec time;

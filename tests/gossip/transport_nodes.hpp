@@ -74,6 +74,7 @@ struct Settings {
   bool throw_from_log = false;
   Security security;
   bool compresses = false;
+  std::function<std::chrono::nanoseconds()> cpu_time = thread_cpu_time;
 };
 
 struct Node {
@@ -96,6 +97,7 @@ struct Node {
     options.engine.seed = static_cast<std::uint64_t>(store.self());
     options.listen = settings.listen;
     options.security = settings.security;
+    options.cpu_time = settings.cpu_time;
     options.log = [this, fail = settings.throw_from_log](Severity, std::string_view line) {
       lines.add(line);
       if (fail) throw std::runtime_error{"from the log"};

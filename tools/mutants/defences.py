@@ -52,7 +52,7 @@ DEFENCES = [
     ("attack: a handshake that is long", [(LINK, "  if (handshake_bytes_ > handshake_bytes_max) {\n", "  if (false) {\n")],
      ["transport tls: a handshake takes no more"]),
     ("attack: handshakes that keep the processor busy",
-     [(SHAKING, "steps < handshake_steps_per_turn_max && ", "")],
+     [(SHAKING, "steps < handshake_steps_per_round_max && ", "")],
      ["transport tls: one turn of the loop"]),
     ("attack: a thousand connections that say nothing",
      [("gossip/connect/link_manager.cpp",
