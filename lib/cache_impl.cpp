@@ -1,6 +1,7 @@
 // lib/cache_impl.cpp – constructs the parts of a Cache, and closes them.
 #include "lib/cache_impl.hpp"
 
+#include <algorithm>
 #include <stdexcept>
 #include <utility>
 
@@ -13,6 +14,8 @@ namespace geolru {
 namespace {
 
 constexpr crdt::Ms flush_for{1'000};
+/// Replaces `flush_for` in a cache that has just waited that long for a link.
+constexpr crdt::Ms flush_without_link_for{100};
 
 /// Without a loop, writers sweep expired entries: each `writes_per_sweep` writes some slots.
 constexpr std::uint32_t writes_per_sweep = 16;
@@ -27,6 +30,22 @@ std::function<crdt::Ms()> elapsed_by(const std::shared_ptr<ManualClock>& clock) 
 LoadOne to_load_one(decltype(Options::loader) loader) {
   if (!loader) return nullptr;
   return [load = std::move(loader)](std::string_view key) { return detail::to_loaded(load(key)); };
+}
+
+bool has_link(const gossip::Engine& engine, gossip::Now now) {
+  return std::ranges::any_of(engine.members(now), &gossip::MemberView::linked);
+}
+
+/// Returns true if there is a link to each live member of `own_region`, and one into each other region.
+bool reaches_all(const std::vector<gossip::MemberView>& members, std::string_view own_region) {
+  return std::ranges::all_of(members, [&](const gossip::MemberView& member) {
+    if (member.self || member.linked || member.address.empty() || member.liveness != gossip::Liveness::alive)
+      return true;
+    const auto relays = [&](const gossip::MemberView& other) {
+      return other.linked && other.region == member.region;
+    };
+    return member.region != own_region && std::ranges::any_of(members, relays);
+  });
 }
 
 }  // namespace
@@ -46,6 +65,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
       loop.log({gossip::Severity::warning, std::move(line)});
   }
   log_snapshot_lines();
+  if (loop.uses_tls()) register_for_exit();
   snapshot_dir.members().follow({.describe = [this] { return role().remember(false); },
                                  .log = [this](gossip::Log line) { loop.log(std::move(line)); }});
 }
@@ -97,12 +117,31 @@ void Cache::Impl::keep_up() {
   });
 }
 
+void Cache::Impl::register_for_exit() {
+  const auto prepare = [this] {
+    loop.pause_log();  // The logger may be gone by now. Only close() shows that the application expects lines.
+    await_links();
+  };
+  const auto finish = [this] { loop.end_handshakes(); };
+  exit_registration.emplace(gossip::transport::ExitRegistration::Steps{prepare, finish});
+}
+
+void Cache::Impl::await_links() {
+  const auto can_deliver = [this](const gossip::Engine& engine, gossip::Now now) {
+    if (engine.is_ready(now)) return true;
+    if (role().has_member()) return engine.is_drained() || has_link(engine, now);
+    return store.newest(store.self()).is_zero() ||
+           (has_link(engine, now) && reaches_all(engine.members(now), region));
+  };
+  has_awaited_links_in_vain = !wait_for_engine([&] { return ask_engine(can_deliver); }, flush_for);
+}
+
 void Cache::Impl::close() {
   {
     const crdt::Lock lock{close_mutex};
     if (!is_closed()) {
       last_shared_ = store.clock().last();
-      loop.close(flush_for);
+      loop.close(has_awaited_links_in_vain && !ask_engine(has_link) ? flush_without_link_for : flush_for);
       snapshot_dir.members().stop_following();
       close_calls();
       save_snapshot();

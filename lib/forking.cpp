@@ -12,6 +12,7 @@
 #include "crdt/memory/arena.hpp"
 #include "crdt/memory/thread_number.hpp"
 #include "gossip/transport/close_on_fork_registry.hpp"
+#include "gossip/transport/exit_registration.hpp"
 #include "gossip/transport/housekeeper.hpp"
 #include "lib/load/flight_leader.hpp"
 
@@ -67,9 +68,11 @@ void ForkRegistration::before() NOT_CHECKED {
   FlightLeader::before_fork();
   gossip::transport::CloseOnForkRegistry::before_fork();
   gossip::transport::BackgroundPeriodicTask::before_fork();
+  gossip::transport::ExitRegistration::before_fork();
 }
 
 void ForkRegistration::after_in_parent() NOT_CHECKED {
+  gossip::transport::ExitRegistration::after_fork(false);
   gossip::transport::BackgroundPeriodicTask::after_fork(false);
   gossip::transport::CloseOnForkRegistry::after_fork(false);
   FlightLeader::after_fork(false);
@@ -78,6 +81,7 @@ void ForkRegistration::after_in_parent() NOT_CHECKED {
 
 void ForkRegistration::after_in_child() NOT_CHECKED {
   ++forks;
+  gossip::transport::ExitRegistration::after_fork(true);
   gossip::transport::BackgroundPeriodicTask::after_fork(true);
   gossip::transport::CloseOnForkRegistry::after_fork(true);
   crdt::Arena::after_fork_in_child();

@@ -47,6 +47,8 @@ plugin = shared_module('unload_plugin', 'lib/plugin.cpp', dependencies : [lib_de
   include_directories : root_inc, implicit_include_directories : false, link_depends : 'lib/plugin.map',
   link_args : '-Wl,--version-script=' + meson.current_source_dir() / 'lib/plugin.map')
 dl_dep = cpp.find_library('dl', required : false)
+exiting_job = executable('exiting_job', 'lib/exiting_job.cpp', dependencies : [lib_dep, openssl_dep, dl_dep, unoptimized],
+  include_directories : root_inc, implicit_include_directories : false)
 
 # support/paths.hpp reads this file.
 configure_file(output : 'source_folder.txt', command : ['echo', meson.current_source_dir()], capture : true)
@@ -224,6 +226,7 @@ lib_tests = files(
   'lib/convenience_test.cpp',
   'lib/coroutine_test.cpp',
   'lib/eviction_test.cpp',
+  'lib/exit_test.cpp',
   'lib/expiry_test.cpp',
   'lib/fetch_test.cpp',
   'lib/fiber_test.cpp',
@@ -356,7 +359,8 @@ foreach suite : suites
   labels = ['unit'] + (suite[3] ? [] : ['waits']) + (suite[0] == 'sim' ? ['long'] : [])
   is_divided = not sanitized and suite[0] in with_campaigns
   test(suite[0], program, args : is_divided ? '~[campaign]~[.]' : test_args, env : test_env, is_parallel : suite[3],
-    timeout : 1800, depends : suite[0] == 'lib' ? plugin : [], workdir : meson.project_build_root(), suite : labels)
+    timeout : 1800, depends : suite[0] == 'lib' ? [plugin, exiting_job] : [],
+    workdir : meson.project_build_root(), suite : labels)
   if is_divided
     test(suite[0] + '_campaigns', program, args : '[campaign]~[.]', env : test_env, is_parallel : suite[3],
       timeout : 1800, workdir : meson.project_build_root(), suite : labels + 'campaign')

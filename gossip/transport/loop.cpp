@@ -14,7 +14,8 @@
 namespace geolru::gossip {
 
 struct Loop::State {
-  State(LoopOptions options, crdt::Store& store, NodeClock& clock) {
+  State(LoopOptions options, crdt::Store& store, NodeClock& clock)
+      : uses_tls{store.options().replicated && !options.security.is_plain()} {
     if (!store.options().replicated) {
       local.emplace(std::move(options), store, clock);
       return;
@@ -26,6 +27,7 @@ struct Loop::State {
 
   transport::LogThread& log() { return driver ? driver->log() : local->log(); }
 
+  const bool uses_tls;
   std::optional<transport::Driver> driver;
   std::optional<transport::LocalDriver> local;
   crdt::Mutex close_mutex;
@@ -103,9 +105,15 @@ void Loop::close(Ms flush_for) {
 
 void Loop::log(Log line) { state_->log().post(std::move(line)); }
 
+void Loop::pause_log() { state_->driver->log().pause(); }
+
 void Loop::finish_log(Ms timeout) { state_->log().finish(timeout); }
 
 void Loop::log_late(Log line) { state_->log().post(std::move(line), true); }
+
+bool Loop::uses_tls() const { return state_->uses_tls; }
+
+void Loop::end_handshakes() { state_->driver->end_handshakes(); }
 
 TlsStats Loop::tls_stats() const { return state_->driver ? state_->driver->tls_stats() : TlsStats{}; }
 

@@ -1,6 +1,7 @@
 transport_sources = files(
   compression_dep.found() ? 'compression.cpp' : 'no_compression.cpp',
   'descriptor_shares.cpp',
+  'exit_registration.cpp',
   'housekeeper.cpp',
   'loop.cpp',
   'node_clock.cpp',

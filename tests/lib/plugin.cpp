@@ -1,5 +1,6 @@
 #include "tests/lib/plugin.hpp"
 
+#include <optional>
 #include <string>
 #include <thread>
 
@@ -13,6 +14,8 @@ using namespace geolru::test;
 namespace {
 
 thread_local volatile char own_data[plugin_thread_local_bytes];
+
+std::optional<Cache> kept;
 
 bool use(Cache& cache, const std::string& prefix) {
   own_data[prefix.size()] = 1;
@@ -49,4 +52,9 @@ extern "C" __attribute__((visibility("default"))) bool use_caches() {
 
 extern "C" __attribute__((visibility("default"))) void look_up() {
   Cache cache{{.capacity_bytes = std::size_t{1} << 20, .seeds = {"nonexistent.invalid:1"}, .insecure = true}};
+}
+
+extern "C" __attribute__((visibility("default"))) void keep_cache(const char* seed) {
+  kept.emplace(Options{.seeds = {seed}, .secrets = {job_secret}});
+  kept->set("job", "done");
 }

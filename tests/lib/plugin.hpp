@@ -12,5 +12,9 @@ using UseCaches = bool (*)();
 using UseHere = bool (*)();
 /// Begins to look up a name that is not there, and closes the cache without waiting for it.
 using LookUp = void (*)();
+/// Opens a global cache with `job_secret`, and writes the key "job".
+using KeepCache = void (*)(const char* seed);
+
+inline constexpr const char* job_secret = "the secret of jobs that exit";
 
 }  // namespace geolru::test

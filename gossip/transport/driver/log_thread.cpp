@@ -39,6 +39,11 @@ void LogThread::post(Log&& line, bool is_late) noexcept {
   }
 }
 
+void LogThread::pause() {
+  const crdt::Lock lock{mutex_};
+  is_paused_ = true;
+}
+
 void LogThread::finish(Ms timeout) {
   crdt::WaitableLock lock{mutex_};
   finishing_ = true;
@@ -70,7 +75,8 @@ void LogThread::run() {
   crdt::WaitableLock lock{mutex_};
   for (;;) {
     if (lifetime_ == Lifetime::permanent)
-      lock.wait(changed_, [this]() REQUIRES(mutex_) { return finishing_ || !lines_.empty(); });
+      lock.wait(changed_,
+                [this]() REQUIRES(mutex_) { return finishing_ || (!lines_.empty() && !is_paused_); });
     if (lines_.empty()) break;
     const Log line = std::move(lines_.front());
     lines_.pop_front();

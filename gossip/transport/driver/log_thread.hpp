@@ -31,6 +31,9 @@ class LogThread {
   /// After finish(), accepts only a line that `is_late`.
   void post(Log&& line, bool is_late = false) noexcept;
 
+  /// Keeps lines queued until finish(). Requires Lifetime::permanent.
+  void pause();
+
   /// Stops accepting lines, waits up to `timeout` for the queued lines to be logged, and drops the rest.
   /// Returns at once when called from the log function.
   void finish(Ms timeout);
@@ -50,6 +53,7 @@ class LogThread {
   std::condition_variable changed_;
   std::deque<Log> lines_ GUARDED_BY(mutex_);  // Holds at most `log_lines_max` lines.
   std::uint64_t lost_ GUARDED_BY(mutex_) = 0;
+  bool is_paused_ GUARDED_BY(mutex_) = false;
   bool finishing_ GUARDED_BY(mutex_) = false;
   bool is_running_ GUARDED_BY(mutex_) = false;
   std::thread thread_ GUARDED_BY(mutex_);
