@@ -97,10 +97,7 @@ class Decider : Component {
   };
   using Reservations = std::map<crdt::KeyHash, Reservation>;
 
-  /// Returns false after a stall until this node has caught up, because neighbours may have renewed the key alone.
-  [[nodiscard]] bool may_decide(crdt::KeyHash hash) const {
-    return election_.decides(hash) && !doubt_.is_pending();
-  }
+  [[nodiscard]] bool may_decide(crdt::KeyHash hash, std::string_view key) const;
   [[nodiscard]] Step execute(Now now, const Request& request, crdt::Operation operation,
                              std::string upload = {});
   [[nodiscard]] bool accepts_part(const Request& request, const std::string& upload) const;

@@ -93,12 +93,13 @@ TEST_CASE_METHOD(Pausing, "pause: a renewal outwaits a short pause of its decide
   const auto decides = [](const Node* node) { return node->member().decides(node->store->hash("session")); };
   Node& decider = decides(first) ? *first : decides(second) ? *second : *third;
   Node& caller = &decider == first ? *second : *first;
+  const Ms timeout = GENERATE(100ms, 2'000ms);
   wires.suspend(decider);
   for (const auto& [least, most] : {std::pair{200ms, 225ms}, std::pair{0ms, 1ms}}) {
     const SteadyMs began = wires.steady;
     std::optional<Decision> decision;
     wires.act(caller, [&](Engine& engine, Now at) {
-      decision = engine.decide(at, {CallId{++last_id}, renewal(30min), {.timeout = 2s}});
+      decision = engine.decide(at, {CallId{++last_id}, renewal(30min), {.timeout = timeout}});
     });
     if (!decision) REQUIRE(wires.run_until([&] { return !caller.decisions.empty(); }));
     CHECK((decision ? *decision : std::exchange(caller.decisions, {}).front()).outcome <= Outcome::kept);
@@ -106,6 +107,22 @@ TEST_CASE_METHOD(Pausing, "pause: a renewal outwaits a short pause of its decide
     CHECK(wires.steady - began <= most);
   }
   CHECK(ttl_on(caller) > 29min);
+}
+
+TEST_CASE_METHOD(Pausing, "pause: a decider in doubt holds up only the calls on sessions", "[decide]") {
+  const std::string prefix = GENERATE("session", "counter");
+  std::string key = prefix;
+  while (!first->member().decides(first->store->hash(key))) key += 'x';
+  wires.suspend(*first);
+  wires.run(400ms);
+  wires.suspend(*first, false);
+  wires.act(*second, [&](Engine& engine, Now at) {
+    const crdt::Operation increment{
+        .key = key, .action = crdt::Operation::Action::increment, .amount = 1, .ttl = hour};
+    REQUIRE_FALSE(engine.decide(at, {CallId{++last_id}, increment, {.timeout = 2s}}));
+  });
+  wires.run(2 * wires.latency);
+  CHECK(second->decisions.empty() == (prefix == "session"));
 }
 
 TEST_CASE_METHOD(Pausing, "pause: a node doubts for about a round trip after a stall", "[follow]") {

@@ -40,7 +40,8 @@ struct AtomicOptions {
   SetOptions set = {};
 
   /// How long the call waits for the key's decider. A fetch of the value, and the wait behind other calls on
-  /// a contended key, come on top. Unset: `Options::fetch_timeout`, or 250 ms if that is zero.
+  /// a contended key, come on top. Unset: `Options::fetch_timeout`, or 250 ms if that is zero. A new TTL for one of
+  /// `Options::session_keys` gets at least 400 ms, in which it goes round a paused decider.
   ///
   /// A value that another node may hold is awaited until that node is suspect, or is a neighbour without a
   /// link. The key then counts as absent, so keep two `Options::copies`. A lost link to a running region is
