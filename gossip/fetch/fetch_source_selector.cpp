@@ -168,8 +168,10 @@ bool FetchSourceSelector::expects_distant_link(Now now) const {
 }
 
 void FetchSourceSelector::forget(const Link& gone) {
-  if (gone.is_established() && !gone.is_near())
-    replaced_by_ = std::max(replaced_by_, suspect_at(PeerSilence::suspect_at(gone)));
+  if (!gone.is_established() || gone.is_near()) return;
+  replaced_by_ = std::max(replaced_by_, suspect_at(PeerSilence::suspect_at(gone)));
+  // A new link takes up to three round trips, with TLS.
+  relinked_by_ = std::max(relinked_by_, PeerSilence::reaches_at(gone, 6 * distance_of(gone)));
 }
 
 Link* FetchSourceSelector::usable(Now now, LinkId source, crdt::Version version) {
@@ -180,7 +182,7 @@ Link* FetchSourceSelector::usable(Now now, LinkId source, crdt::Version version)
   const std::size_t allowance = has_timed_out_[*link] ? 0 : limits::link_request_bytes;
   if (link->window.unsent() >= limits::link_window_bytes + allowance) return nullptr;
   // A peer that is merely late is still asked, because it may have the only copy.
-  const Ms patience = std::max(options_.fetch_timeout, answer_time(*link));
+  const Ms patience = std::max(options_.fetch_timeout, std::min(answer_time(*link), unknown_answer_time));
   return link->activity.is_unresponsive(now.steady, patience) ? nullptr : link;
 }
 

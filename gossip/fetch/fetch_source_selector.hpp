@@ -66,6 +66,8 @@ class FetchSourceSelector : Component {
   [[nodiscard]] bool expects_distant_link(Now now) const;
   /// Called when a link closes.
   void forget(const Link& gone);
+  /// Returns when the distant links that have closed will have been replaced, if their regions are healthy.
+  [[nodiscard]] SteadyMs relinked_by() const { return relinked_by_; }
 
   /// Returns true if a fetch of this version, which may be zero, also asks for any newer one.
   [[nodiscard]] bool accepts_newer(crdt::Version version);
@@ -88,9 +90,10 @@ class FetchSourceSelector : Component {
   Sender& sender_;
   const LocalAbsenceCheck& absence_check_;
   std::map<LinkId, Fetch> unsent_;
-  SteadyMs replaced_by_{};           // When the last closed link to another region should have a replacement.
-  bool asks_for_own_write_ = false;  // A request in `unsent_` names a version that this node wrote.
-  double holder_hit_rate_ = 1;       // Moving average of how often a key's first source had the value.
+  SteadyMs replaced_by_{};  // When the last closed link to another region should have a replacement.
+  SteadyMs relinked_by_{};
+  bool asks_for_own_write_ = false;      // A request in `unsent_` names a version that this node wrote.
+  double holder_hit_rate_ = 1;           // Moving average of how often a key's first source had the value.
   PerLink<bool> has_timed_out_{links_};  // The peer has answered nothing in time since a timeout.
   std::string large_region_;             // Empty if there is none.
   std::uint64_t members_hash_ = 0;       // The membership from which `large_region_` was computed.

@@ -67,10 +67,9 @@ class Fetcher : Component {
   [[nodiscard]] std::vector<FetchEnded> take_ended_for_calls() { return std::exchange(ended_for_calls_, {}); }
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
   /// Called when a key was written. Ends its fetch if no value is wanted any more. Otherwise the callers
-  /// would wait for a distant answer, while a full store may evict the new value.
-  void on_written(Now now, crdt::KeyHash hash) {
-    if (fetching_.contains(hash) && !store_.wanted(hash, now.wall)) end(now, hash, false);
-  }
+  /// would wait for a distant answer, while a full store may evict the new value. If only the new version has arrived,
+  /// the waiting atomic calls ask their deciders again.
+  void on_written(Now now, crdt::KeyHash hash);
   /// Called when the last chunk of a large value has arrived.
   void on_transferred(Now now, const LargeValueTransfers::Ended& transfer);
   /// Returns true while the key's fetch transfers a large value that a newer write has already replaced.

@@ -26,12 +26,14 @@ inline constexpr Ms nearby_region{5};
   return link.is_near() ? within_region : link.clock.least_round_trip();
 }
 
+/// No route on Earth takes longer than this.
+inline constexpr Ms unknown_answer_time{1'000};
+
 /// Returns how long the answer of a peer in another region may take because of its distance. Zero for a neighbour.
 [[nodiscard]] inline Ms answer_time(const Link& link) {
-  constexpr Ms if_unknown{1'000};
   if (link.is_near()) return Ms::zero();
   const Ms distance = distance_of(link);
-  return distance == Ms::zero() && !link.clock.is_measured() ? if_unknown : 2 * distance;
+  return distance == Ms::zero() && !link.clock.is_measured() ? unknown_answer_time : 2 * distance;
 }
 
 /// What another region is asked for, and when.

@@ -7,6 +7,12 @@ namespace {
 
 using Node = Wires::Node;
 
+CallRequest increment_of(std::string_view key) {
+  return {CallId{1},
+          {.key = key, .action = crdt::Operation::Action::increment, .amount = 1, .ttl = hour},
+          {.timeout = 250ms}};
+}
+
 /// Two regions that know the key "k". Only `far[0]` still has its value.
 struct DistantHolder {
   Wires wires;
@@ -223,36 +229,72 @@ TEST_CASE("distant holder: an atomic call outwaits round trips that are longer t
   for (Node* node : {&caller, &second, &third}) {
     if (node != &second || !is_held) DistantHolder::drop_values(*node);
   }
-  const crdt::Operation increment{
-      .key = "k", .action = crdt::Operation::Action::increment, .amount = 1, .ttl = hour};
-  wires.act(caller, [&](Engine& engine, Now at) {
-    REQUIRE_FALSE(engine.decide(at, {CallId{1}, increment, {.timeout = 250ms}}));
-  });
+  wires.act(caller, [&](Engine& engine, Now at) { REQUIRE_FALSE(engine.decide(at, increment_of("k"))); });
   REQUIRE(wires.run_until([&] { return !caller.decisions.empty(); }));
   CHECK(caller.decisions.front().outcome == Outcome::written);
   CHECK(wires.get(caller, "k") == (is_held ? "42" : "1"));
 }
 
-// Seed 3.
-TEST_CASE("distant holder: an atomic call's fetch outwaits a link whose round trip is not measured yet") {
+/// An increment of an evicted key waits for a distant peer whose round trip is not measured yet.
+struct DistantStranger {
+  DistantStranger() {
+    wires.run(1s);
+    wires.set(caller, "k", "41");
+    DistantHolder::drop_values(caller);
+    far = &wires.stranger(caller);
+    Hello hello = hello_of(wires, caller);
+    hello.region = "far";
+    wires.say(*far, hello);
+    wires.act(caller, [&](Engine& engine, Now at) { REQUIRE_FALSE(engine.decide(at, increment_of("k"))); });
+  }
+
   Wires wires;
   Node& caller = wires.add();
-  wires.run(1s);
-  wires.set(caller, "k", "41");
-  DistantHolder::drop_values(caller);
-  Wires::Stranger& far = wires.stranger(caller);
-  Hello hello = hello_of(wires, caller);
-  hello.region = "far";
-  wires.say(far, hello);
-  const crdt::Operation increment{
-      .key = "k", .action = crdt::Operation::Action::increment, .amount = 1, .ttl = hour};
-  wires.act(caller, [&](Engine& engine, Now at) {
-    REQUIRE_FALSE(engine.decide(at, {CallId{1}, increment, {.timeout = 250ms}}));
-  });
+  Wires::Stranger* far = nullptr;
+};
+
+// Seed 3.
+TEST_CASE_METHOD(DistantStranger,
+                 "distant holder: an atomic call outwaits a link whose round trip is unknown") {
   wires.run(400ms);
-  wires.say(far, Fetched{.missing = {caller.store->hash("k")}});
+  wires.say(*far, Fetched{.missing = {caller.store->hash("k")}});
   wires.run(10ms);
   REQUIRE(caller.decisions.size() == 1);
+  CHECK(caller.decisions.front().outcome == Outcome::written);
+}
+
+// Seed 647009561.
+TEST_CASE_METHOD(DistantStranger,
+                 "distant holder: an atomic call begins again once its key has a newer version") {
+  Wires::Stranger& writer = wires.stranger(caller);
+  Hello hello = hello_of(wires, caller, Origin{78});
+  hello.region = "elsewhere";
+  wires.say(writer, hello);
+  wires.run(10ms);
+  const std::uint64_t asks = caller.stats().fetch_asks_out;
+  const Stamp newer{Hlc::at(wires.wall(caller)), hello.origin};
+  wires.say(writer, Records{.early = true,
+                            .records = {{.meta = {caller.store->hash("k"), newer, newer.hlc, 60'000}}}});
+  wires.run(10ms);
+  CHECK(caller.stats().fetch_asks_out == asks + 1);
+}
+
+// Seed 647009617.
+TEST_CASE("distant holder: an atomic call outwaits the replacement of a distant link") {
+  Wires wires;
+  wires.latency = 200ms;
+  Node& caller = wires.add(in_region("near"));
+  Node& one = wires.add(joining({&caller}, in_region("far")));
+  Node& other = wires.add(joining({&one}, in_region("far")));
+  wires.run(30s);
+  wires.set(caller, "k", "41");
+  wires.run(3s);
+  for (Node* node : {&caller, &one, &other}) DistantHolder::drop_values(*node);
+  wires.cut(caller, one);
+  wires.cut(caller, other);
+  wires.heal();
+  wires.act(caller, [&](Engine& engine, Now at) { REQUIRE_FALSE(engine.decide(at, increment_of("k"))); });
+  REQUIRE(wires.run_until([&] { return !caller.decisions.empty(); }));
   CHECK(caller.decisions.front().outcome == Outcome::written);
 }
 
