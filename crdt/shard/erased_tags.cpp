@@ -12,7 +12,10 @@ namespace {
 /// pays for sweeping that much of the store, whatever the capacity.
 constexpr std::size_t tag_table_share = 32;
 constexpr std::size_t tag_table_bytes_min = 4 * 1024;
-/// The table of arrivals only has to span the duration of a load.
+/// A store that is bounded by its entries may have a `capacity_bytes` far beyond the machine's memory. So the capacity
+/// counts only up to these sizes.
+constexpr std::size_t swept_bytes_max = std::size_t{8} << 30, swept_bytes_per_entry = 512;
+/// The table of arrivals only has to span the duration of a load, whatever the number of entries.
 constexpr std::size_t arrival_buckets_share = 8;
 constexpr std::size_t arrival_buckets_max = 4'096;
 /// The table of namespaces has 16,384 rows, whatever the capacity.
@@ -31,11 +34,22 @@ Tag row_of_namespace(Tag tag) {
 
 std::uint64_t filter_bit(Tag tag) { return std::uint64_t{1} << static_cast<std::uint64_t>(tag) % 64; }
 
+std::size_t buckets_for(std::size_t bytes) {
+  return std::max(std::min(bytes, swept_bytes_max) / tag_table_share, tag_table_bytes_min) /
+         TagMaxima::bucket_bytes;
+}
+
+std::size_t swept_bytes(std::size_t capacity_bytes, std::size_t capacity_entries) {
+  const bool has_few_entries =
+      capacity_entries != 0 && capacity_entries < capacity_bytes / swept_bytes_per_entry;
+  return has_few_entries ? capacity_entries * swept_bytes_per_entry : capacity_bytes;
+}
+
 }  // namespace
 
-ErasedTags::Tables::Tables(std::size_t buckets, std::size_t rows, std::uint64_t hash_seed)
-    : times{buckets, rows},
-      arrivals{std::clamp<std::size_t>(buckets / arrival_buckets_share, 2, arrival_buckets_max)} {
+ErasedTags::Tables::Tables(std::size_t buckets, std::size_t arrival_buckets, std::size_t rows,
+                           std::uint64_t hash_seed)
+    : times{buckets, rows}, arrivals{std::clamp<std::size_t>(arrival_buckets, 2, arrival_buckets_max)} {
   for (std::size_t i = 0; i < databases.size(); ++i) {
     databases[i] = tag_of(hash_key(std::string{database_name_prefix} + std::to_string(i + 1), hash_seed));
     database_filter |= filter_bit(databases[i]);
@@ -50,17 +64,17 @@ std::optional<std::size_t> ErasedTags::Tables::database_of(Tag tag) const {
   return std::nullopt;
 }
 
-ErasedTags::ErasedTags(std::size_t capacity_bytes, std::uint64_t hash_seed, std::optional<std::size_t> rows)
-    : buckets_{rows ? 1
-                    : std::max(capacity_bytes / tag_table_share, tag_table_bytes_min) /
-                          TagMaxima::bucket_bytes},
+ErasedTags::ErasedTags(std::size_t capacity_bytes, std::size_t capacity_entries, std::uint64_t hash_seed,
+                       std::optional<std::size_t> rows)
+    : buckets_{rows ? 1 : buckets_for(swept_bytes(capacity_bytes, capacity_entries))},
+      arrival_buckets_{rows ? 1 : buckets_for(capacity_bytes) / arrival_buckets_share},
       rows_{rows.value_or(TagMaxima::rows_max)},
       hash_seed_{hash_seed} {}
 
 void ErasedTags::prepare(Tag tag) {
   if (is_prepared() && !is_namespace(tag)) return;
   const Lock lock{mutex_};
-  if (!tables_) tables_ = std::make_unique<Tables>(buckets_, rows_, hash_seed_);
+  if (!tables_) tables_ = std::make_unique<Tables>(buckets_, arrival_buckets_, rows_, hash_seed_);
   published_.store(tables_.get(), std::memory_order_release);
   if (!namespaces_ && is_namespace(tag)) namespaces_ = std::make_unique<TagMaxima>(namespace_buckets);
   published_namespaces_.store(namespaces_.get(), std::memory_order_release);

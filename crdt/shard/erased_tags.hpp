@@ -45,7 +45,8 @@ class ErasedTags {
 
   /// The size of the table depends on the store's capacity, unless `rows` is given. Nothing is allocated before
   /// `prepare`.
-  ErasedTags(std::size_t capacity_bytes, std::uint64_t hash_seed, std::optional<std::size_t> rows);
+  ErasedTags(std::size_t capacity_bytes, std::size_t capacity_entries, std::uint64_t hash_seed,
+             std::optional<std::size_t> rows);
 
   /// Allocates the tables that this tag needs, unless they exist. Must precede `note`. Throws std::bad_alloc.
   void prepare(Tag tag);
@@ -113,7 +114,7 @@ class ErasedTags {
     std::uint64_t database_filter = 0;  // Has the bit `tag % 64` of each database.
     std::array<std::atomic<std::uint64_t>, database_tags> database_times{};
 
-    Tables(std::size_t buckets, std::size_t rows, std::uint64_t hash_seed);
+    Tables(std::size_t buckets, std::size_t arrival_buckets, std::size_t rows, std::uint64_t hash_seed);
     [[nodiscard]] std::optional<std::size_t> database_of(Tag tag) const;
   };
 
@@ -122,7 +123,7 @@ class ErasedTags {
   [[nodiscard]] const Tables* tables() const { return published_.load(std::memory_order_acquire); }
 
   // Members that readers use.
-  const std::size_t buckets_, rows_;
+  const std::size_t buckets_, arrival_buckets_, rows_;
   const std::uint64_t hash_seed_;
   std::atomic<const Tables*> published_{nullptr};
   std::atomic<const TagMaxima*> published_namespaces_{nullptr};

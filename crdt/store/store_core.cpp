@@ -32,16 +32,6 @@ std::size_t shards_for(const StoreOptions& options) {
   return std::bit_floor(std::clamp<std::size_t>(shards, 1, limits::shards_max));
 }
 
-/// Returns the size of the store for which the table of erased tags is made. A store that is bounded by its entries may
-/// have a `capacity_bytes` far beyond the machine's memory. A smaller table only makes each erase sweep more.
-std::size_t bytes_for_tags(const StoreOptions& options) {
-  constexpr std::size_t bytes_max = std::size_t{8} << 30, bytes_per_entry = 512;
-  const std::size_t bytes = std::min(options.capacity_bytes, bytes_max);
-  const bool has_few_entries =
-      options.capacity_entries != 0 && options.capacity_entries < bytes / bytes_per_entry;
-  return has_few_entries ? options.capacity_entries * bytes_per_entry : bytes;
-}
-
 constexpr std::size_t displaced_table_share = 256;
 
 /// A sixty-fourth of the capacity goes into rings.
@@ -93,7 +83,7 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
       placement_{options.placement_secret},
       arena_{Arena::make(options.capacity_bytes)},
       reserve_{std::make_unique<Reserve>(options.reserve_bytes)},
-      erased_tags_{bytes_for_tags(options), options.hash_seed, options.tag_rows},
+      erased_tags_{options.capacity_bytes, options.capacity_entries, options.hash_seed, options.tag_rows},
       follower_rows_{
           options.follower_rows.value_or(std::max<std::size_t>(options.capacity_bytes / 256, 65'536))},
       self_{static_cast<std::uint64_t>(self)},

@@ -154,7 +154,7 @@ TEST_CASE("memory: a sweep frees a cleared entry that an eviction had spared", "
   const Arena::Owned arena{Arena::make(0)};
   EpochDomain readers{{.of_kind = {[](Retired& block, void*) noexcept { Block::of(block).release(); }}}};
   Reserve reserve{0};
-  const ErasedTags erased_tags{0, 0, std::nullopt};
+  const ErasedTags erased_tags{0, 0, 0, std::nullopt};
   UnownedBudget copy_budget{0, 0, 1};
   Shard shard{{.retention = ttl}, readers, *arena, reserve, erased_tags, copy_budget};
   const Write write = put_of("k", "v", hlc(0), self);

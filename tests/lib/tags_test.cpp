@@ -56,6 +56,17 @@ TEST_CASE("tags: an erase works with a capacity far beyond the machine's memory"
   CHECK(cache.contains("plain"));
 }
 
+TEST_CASE("tags: a cache of few entries stores a load that outlasts many erases of other tags",
+          "[lib][tags]") {
+  Cache cache{{.capacity_entries = 100}};
+  const auto slow = [&] {
+    for (int i = 0; i < 300; ++i) cache.erase_tag("other" + std::to_string(i));
+    return "row";
+  };
+  cache.get_or_load("k", slow, {.tags = {"own"}});
+  CHECK(cache.contains("k"));
+}
+
 TEST_CASE("tags: more than eight different ones are refused, and nothing is written", "[lib][tags]") {
   Cache cache{{}};
   cache.set("k", "eight", {.tags = {"", "1", "2", "3", "4", "5", "6", "7", "7"}});

@@ -129,7 +129,7 @@ class GEOLRU_API Cache {
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag. A tagged
   /// value may go unstored if, while the loader runs, more than 32,768 tags are erased, or more than one tag
-  /// for each 8 KiB of capacity or for each 16 of `capacity_entries`.
+  /// for each 8 KiB of capacity.
   ///
   /// While a member of the region pauses, the call waits if a follower of that member is loading the key.
   /// Otherwise it waits for that member only as long as a loader usually takes, so that a slow database gets
