@@ -151,12 +151,14 @@ void AsyncForms::read_through(Cache& cache, Keys keys, ValuesCallback done, std:
 }
 
 void AsyncForms::load_many(Cache& cache, Keys keys, BatchLoader loader, ValuesCallback done,
-                           SetOptions options, std::vector<Value> rejected, std::vector<bool>* hits) {
+                           SetOptions options, std::vector<Value> rejected, std::vector<bool>* hits,
+                           bool is_blocking) {
   Cache::Impl& impl = cache.impl();
   AsyncCalls::Batch batch{.keys = {keys.begin(), keys.end()},
                           .rejected = std::move(rejected),
                           .source = std::move(loader),
-                          .options = std::move(options)};
+                          .options = std::move(options),
+                          .is_blocking = is_blocking};
   batch.start = impl.begin_batch(detail::KeyViews{batch.keys}.all(), batch.options, batch.rejected, hits);
   if (batch.start.misses.empty() && batch.start.due.empty())
     return deliver(done, std::move(batch.start.values), nullptr);

@@ -37,8 +37,8 @@ class AsyncBatchLoad final : public LoadPromise::Receiver,
   Poll advance() {
     if (is_guest()) return gossip::steady_now();
     if (!batch_) {
-      if (!turn_) turn_.emplace(calls_.fetch_turns_, call_.start.misses.size(), *this);
-      if (!turn_->is_granted()) return sleep_until(no_deadline);
+      if (!turn_ && !call_.is_blocking) turn_.emplace(calls_.fetch_turns_, call_.start.misses.size(), *this);
+      if (turn_ && !turn_->is_granted()) return sleep_until(no_deadline);
       batch_.emplace(calls_.core_, std::move(call_.start.misses), std::move(call_.start.due), call_.options,
                      *this);
     }

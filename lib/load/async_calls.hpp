@@ -51,7 +51,8 @@ class AsyncCalls {
     std::vector<Value> rejected;
     Callback<std::span<const std::string_view>, LoadPromise> source;
     SetOptions options;
-    BatchStart start = {};  ///< Points into `keys` and `rejected`.
+    bool is_blocking = false;  ///< See AsyncForms::load_many.
+    BatchStart start = {};     ///< Points into `keys` and `rejected`.
   };
   using BatchCallback = Callback<std::vector<std::optional<Value>>, std::exception_ptr>;
   /// Loads the misses of a batch, and refreshes its due hits. Defined in async_batch.cpp.

@@ -346,7 +346,8 @@ Ref begin_load_many(Cache& cache, std::span<const std::string_view> keys, SetOpt
   const auto done = [state](AsyncForms::Values values, std::exception_ptr error) {
     state->on_values(std::move(values), std::move(error));
   };
-  without_gil([&] { AsyncForms::load_many(cache, keys, source, done, std::move(options), {}, nullptr); });
+  without_gil(
+      [&] { AsyncForms::load_many(cache, keys, source, done, std::move(options), {}, nullptr, true); });
   return call;
 }
 

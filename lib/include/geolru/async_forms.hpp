@@ -30,9 +30,10 @@ struct GEOLRU_API AsyncForms {
   static void get_many(Cache& cache, Keys keys, ValuesCallback done, std::vector<bool>* hits);
   static void ttl(Cache& cache, std::string_view key, TouchCallback done);
 
-  /// `rejected` is empty, or has for each key a value that counts as absent.
+  /// `rejected` is empty, or has for each key a value that counts as absent. With `is_blocking`, the caller's thread
+  /// waits for the call, which therefore does not queue with the asynchronous fetches.
   static void load_many(Cache& cache, Keys keys, BatchLoader loader, ValuesCallback done, SetOptions options,
-                        std::vector<Value> rejected, std::vector<bool>* hits);
+                        std::vector<Value> rejected, std::vector<bool>* hits, bool is_blocking = false);
   /// Runs `begin`. If that starts a load that goes on, returns a function that tells the load that its caller has
   /// left. A load that only waits for another caller's load then ends at once.
   [[nodiscard]] static Callback<> begin_leavable(const Callback<>& begin);

@@ -46,7 +46,8 @@ def _run(replica: Replica, keys: tuple[Any, ...], options: EntryOptions | None,
 def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoader,
                      options: EntryOptions | None, terms: Terms) -> dict[Any, Any]:
     replica = cache._for_read()
-    given = {as_bytes(key): key for key in keys}
+    names = list(map(as_bytes, keys))
+    given = dict(zip(names, keys))
     asked: set[bytes] = set()
     results: dict[bytes, Any] = {}
     failures: list[str] = []
@@ -54,13 +55,13 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
     def load_rows(promise: _core.Promise) -> None:
         """If the loader is interrupted, other callers of its keys load them instead."""
         asked.update(missed := promise.keys())
-        loading = _running.Loading(replica, tuple((replica, key) for key in missed))
+        loading = _running.Loading(replica, tuple([(replica, key) for key in missed]))
         try:
             loading.enter()
             found = _call(load, [given[key] for key in missed])
-            results.update((as_bytes(key), result) for key, result in found.items())
-            promise.fulfil_many(tuple((key, *row) for key, result in found.items()
-                                      if (row := _terms.encoded(replica, result, options, terms))))
+            results.update(zip(map(as_bytes, found), found.values()))
+            promise.fulfil_many(tuple([(key, *row) for key, result in found.items()
+                                       if (row := _terms.encoded(replica, result, options, terms))]))
         except Exception as error:
             failures.append(repr(error))
             if not promise.fail(error):
@@ -77,14 +78,14 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
         logger.warning("The load of a batch failed, so its held values are served: %s", failures[0])
 
     values = {}
-    for key, data in zip(keys, held):
-        was_asked = as_bytes(key) in asked
+    for key, name, data in zip(keys, names, held):
+        was_asked = name in asked
         if was_asked and data is None:
             continue
         # The batch does not wait for other callers' loads, and has None or a stale value for their keys.
         value = replica.decode(data, False, terms.typed) if was_asked or key in hits else MISSING
-        if value is MISSING and as_bytes(key) in results and key not in hits:
-            value = _terms.unreadable(replica, key, results[as_bytes(key)], terms)
+        if value is MISSING and name in results and key not in hits:
+            value = _terms.unreadable(replica, key, results[name], terms)
         elif value is MISSING:
             compute = functools.partial(_load_one, load, key)
             value = _thread_loads.get_or_load(cache, key, compute, options, terms, NO_ROW)
