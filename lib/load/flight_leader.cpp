@@ -1,5 +1,6 @@
 #include "lib/load/flight_leader.hpp"
 
+#include <pthread.h>
 #include <unwind.h>
 
 #include <array>
@@ -23,6 +24,17 @@ static_assert(std::is_trivially_destructible_v<LeaderList>);
 
 LeaderList& leaders_of(std::thread::id thread) {
   return leader_lists[std::hash<std::thread::id>{}(thread) % leader_lists.size()];
+}
+
+/// Returns whether the address lies in the stack with which the calling thread began.
+bool is_on_thread_stack(std::uintptr_t address) {
+  thread_local void* lowest = nullptr;
+  thread_local std::size_t bytes = 0;
+  if (pthread_attr_t attributes; bytes == 0 && pthread_getattr_np(pthread_self(), &attributes) == 0) {
+    pthread_attr_getstack(&attributes, &lowest, &bytes);
+    pthread_attr_destroy(&attributes);
+  }
+  return address - reinterpret_cast<std::uintptr_t>(lowest) < bytes;
 }
 
 }  // namespace
@@ -65,9 +77,12 @@ bool FlightLeader::leads(const Flight& flight) const {
   return led != nullptr;
 }
 
-/// Walks up the caller's frames as an exception would, because no system call knows the bounds of a fiber's stack.
-/// That takes microseconds, so only calls that meet a running flight get here.
+/// No system call knows the bounds of a fiber's stack, so a fiber walks up its frames as an exception would. That takes
+/// microseconds, and only calls that meet a running flight get here.
 bool FlightLeader::encloses_caller() const {
+  const auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
+  if (is_on_thread_stack(here) || is_on_thread_stack(frame_))
+    return is_on_thread_stack(here) == is_on_thread_stack(frame_);
   struct Search {
     std::uintptr_t frame;
     bool is_passed = false;
@@ -78,8 +93,7 @@ bool FlightLeader::encloses_caller() const {
     return searching.is_passed ? _URC_NORMAL_STOP : _URC_NO_REASON;
   };
   // Stacks grow downwards, so an enclosing frame lies above this one.
-  if (reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0)) < frame_)
-    _Unwind_Backtrace(visit, &search);
+  if (here < frame_) _Unwind_Backtrace(visit, &search);
   return search.is_passed;
 }
 
