@@ -90,7 +90,8 @@ void check_drain(Cluster& cluster, Us timeout) {
   for (const crdt::Meta& meta : owned) {
     if (is_served_at(world, node, meta) && !has_arrived(world, node, meta, idle.contains(meta.hash)))
       cluster.checker().fail("Hand-over", node,
-                             "it has drained, but no neighbour holds a value that it owned");
+                             "it has drained, but no neighbour holds a value that it owned: " +
+                                 cluster.checker().describe(node, meta.hash));
   }
 }
 
