@@ -12,7 +12,6 @@ from scheduler import Count, Job, Scheduler  # noqa: E402
 from steps import STEPS, Plan  # noqa: E402
 
 GROUPS = {"default": ["default"], "ci": ["default", "ci"], "nightly": ["nightly"]}
-NAMES_OF_0_1 = {"tidy": ["conventions"], "style": ["lint", "clang-tidy"], "abi": ["compat"]}
 
 
 def steps_named(words: list[str]) -> list[str]:
@@ -20,8 +19,8 @@ def steps_named(words: list[str]) -> list[str]:
     for word in words:
         if word in GROUPS:
             wanted |= {name for name, step in STEPS.items() if step.group in GROUPS[word]}
-        elif word in STEPS or word in NAMES_OF_0_1:
-            wanted |= set(NAMES_OF_0_1.get(word, [word]))
+        elif word in STEPS:
+            wanted.add(word)
         else:
             print(f"There is no step {word}: tests/run --list names them.", file=sys.stderr)
             sys.exit(2)
