@@ -1,8 +1,6 @@
 """The command lines and commands of the releases still work, and their JSON still has every key and type.
 
 Each line of the text files here runs with both versions. Today's answer may have more keys, but not fewer.
-The files of 0.9 are complete. Those of another release hold only its additions, so its cases also run the
-lines of the releases before it.
 """
 import functools
 import json
@@ -12,14 +10,16 @@ import subprocess
 from certificates import Authority
 from harness import case, eventually, expect, joined
 from processes import Node
-from release import RELEASES, TOP, V0_1, V0_5, builds_all, built, lines_up_to
+from release import RELEASES, TOP
+
+# Without a list of keys, a node's reports have no prefixes.
+KEPT_KEYS = ["--kept-keys", "used:"]
 
 
-def for_each_release(claim, releases=built):
-    """Registers a function of the world and a release as one case for each release, by default if built."""
+def for_each_release(claim):
+    """Registers a function of the world and a release as one case for each release."""
     def register(function):
-        assert releases or not builds_all(), f"no release is left for the case {claim!r}"
-        for release in releases:
+        for release in RELEASES:
             case(claim.format(release.version))(functools.partial(function, release=release))
     return register
 
@@ -71,47 +71,35 @@ def flags_in(text):
 
 @for_each_release("command lines: the kept lines use every flag and every command of {}")
 def _(world, release):
-    tools = [("geolru-node", [["--help"]], "node_flags.txt")]
-    if release is V0_1:
-        tools.append(("geolru-sim", [["--help"], ["swarm", "--help"]], "sim_flags.txt"))
-    for tool, helps, kept in tools:
-        known = flags_in(" ".join(run(release.build, tool, words).stdout for words in helps))
-        unused = known - flags_in(" ".join(lines_up_to(release, kept))) - {"--help", "--json"}
-        if release is V0_5:  # Its geolru-node mistakes these flags for --tls-allow.
-            unused -= {"--database-keys", "--session-keys"}
-        expect(known and not unused, f"{kept} lacks {unused}")
+    known = flags_in(run(release.build, "geolru-node", ["--help"]).stdout)
+    unused = known - flags_in(" ".join(release.lines_of("node_flags.txt"))) - {"--help", "--json"}
+    expect(known and not unused, f"node_flags.txt lacks {unused}")
     usages = run(release.build, "geolru-node", [], "help\n").stdout.partition("commands: ")[2]
     commands = set(re.findall(r"(?:^|; )([a-z-]+)(?=[;:\n]| [A-Z\[])", usages))
-    unused = commands - {line.split()[0] for line in lines_up_to(release, "node_commands.txt")}
+    unused = commands - {line.split()[0] for line in release.lines_of("node_commands.txt")}
     expect(commands and not unused, f"node_commands.txt lacks {unused}")
 
 
 @for_each_release("command lines: geolru-node takes the flags of {}")
 def _(world, release):
     places, peer = places_for(world), world.node("peer")
-    for line in lines_up_to(release, "node_flags.txt"):
+    for line in release.lines_of("node_flags.txt"):
         words = words_of(line, world, peer=peer.address, **places)
         released, today = run_both(world, release, "geolru-node", ["--json", *words], "quit\n")
         expect_shape(line, json.loads(released.splitlines()[0]), json.loads(today.splitlines()[0]))
 
 
-def kept_keys_for(release):
-    """Returns the flags for a list of keys, without which a node's reports have no prefixes."""
-    return ["--kept-keys", "used:"] if release in RELEASES[5:] else []
-
-
 def answers_of(world, release, build):
     """Returns the answers to all kept commands, from a node that has a peer in another region."""
     binary = build / "demo/geolru-node"
-    lists = kept_keys_for(release)
-    peer = Node(binary, "peer", "far", world.log_dir / "peer.log", lists)
+    peer = Node(binary, "peer", "far", world.log_dir / "peer.log", KEPT_KEYS)
     world.nodes.append(peer)
-    node = Node(binary, "node", "here", world.log_dir / "node.log", ["--seed", peer.address, *lists])
+    node = Node(binary, "node", "here", world.log_dir / "node.log", ["--seed", peer.address, *KEPT_KEYS])
     world.nodes.append(node)
     eventually(lambda: joined([node, peer]) and node.ask("staleness")["staleness_ms"], "nodes join", 30)
     peer.ask("watch probe 20ms")
     answers = []
-    for line in lines_up_to(release, "node_commands.txt"):
+    for line in release.lines_of("node_commands.txt"):
         if line == "latency":
             eventually(lambda: node.ask("latency")["latency"], "a mark of the peer arrives", 30)
         answers.append((line, node.ask(" ".join(words_of(line, world)), 60)))
@@ -146,51 +134,36 @@ def write_trace(world):
     (world.log_dir / "trace.txt").write_text("".join(requests), "utf-8")
 
 
-@case("command lines: geolru-sim takes the releases' flags, and reports their kept keys and regions")
-def _(world):
+@for_each_release("command lines: geolru-sim takes the flags of {}, and reports its kept keys and regions")
+def _(world, release):
     write_trace(world)
     keys = set()
-    for line in lines_up_to(RELEASES[-1], "sim_flags.txt"):
+    for line in release.lines_of("sim_flags.txt"):
         today = run(world.build, "geolru-sim", words_of(line, world))
         status = 2 if "--shrink" in line else 0  # The seed of that line has no failure to shrink.
         expect(today.stdout and today.returncode == status, f"{line}: {today.stdout}{today.stderr}")
         if "--json" in line:
             keys |= shape(json.loads(today.stdout))
         elif line == "--list-regions":
-            lost = set(lines_up_to(RELEASES[-1], "sim_regions.txt")) - set(today.stdout.split())
+            lost = set(release.lines_of("sim_regions.txt")) - set(today.stdout.split())
             expect(not lost, f"it no longer lists {sorted(lost)}")
-    lost = set(lines_up_to(RELEASES[-1], "sim_keys.txt")) - keys
+    lost = set(release.lines_of("sim_keys.txt")) - keys
     expect(not lost, f"the JSON no longer has {sorted(lost)}")
 
 
-@for_each_release("command lines: geolru-sim reports the keys and regions of {}", set(built) & {V0_1})
+@for_each_release("command lines: geolru-sim --with knows the names of {}")
 def _(world, release):
-    write_trace(world)
-    for line in release.lines_of("sim_flags.txt"):
-        released, today = run_both(world, release, "geolru-sim", words_of(line, world))
-        if "--json" in line:
-            expect_shape(line, json.loads(released), json.loads(today))
-        elif line == "--list-regions":
-            expect(set(released.split()) <= set(today.split()), f"regions are missing in: {today}")
-
-
-@case("command lines: geolru-sim --with knows the releases' names")
-def _(world):
     def refusal(build, name):
         """A value that is no number ends the run at once, with another message than an unknown name."""
         return run(build, "geolru-sim", ["--seed", "3", "--with", f"{name}=x"]).stderr
 
-    names = lines_up_to(RELEASES[-1], "sim_names.txt")
-    if V0_1.is_built:
-        listed = refusal(V0_1.build, "unknown").partition("there are ")[2].split()
-        expect(listed, "the release lists no names")
-        names += listed
+    names = release.lines_of("sim_names.txt")
     unknown = refusal(world.build, "unknown")
     lost = [name for name in names if refusal(world.build, name) == unknown.replace("unknown", name)]
     expect(not lost, f"it no longer knows {lost}")
 
 
-@for_each_release("command lines: demo/run has the flags of {}", RELEASES)
+@for_each_release("command lines: demo/run has the flags of {}")
 def _(world, release):
     released, today = (flags_in(run(top, "run", ["--help"]).stdout) for top in (release.source, TOP))
     expect(released and released <= today, f"it lacks {released - today}")

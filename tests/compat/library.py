@@ -1,11 +1,10 @@
 """Programs in C++ and C that were written against a release compile without warnings and run today."""
-import collections
 import re
 import subprocess
 
 from command_lines import for_each_release
 from harness import case, expect
-from release import CC, CXX, KJ_COMPAT, RELEASES, TOP, builds_all
+from release import CC, CXX, RELEASES, TOP
 
 # A name may be deprecated. A new member without a default initialiser, which -Wextra reports, is a break.
 WARNINGS = ("-Wall", "-Wextra", "-Werror", "-Wno-deprecated-declarations")
@@ -18,59 +17,36 @@ def relative(path):
 
 
 def build_and_run(source, top, build, scratch):
-    """Returns the output of the program. Without a `build`, the program is not linked with the library."""
+    """Returns the output of the program, with the headers below `top` and the library of `build`."""
     program, compiled = scratch / source.stem, scratch / f"{source.stem}.o"
     compiler = COMPILERS[source.suffix]
     # ccache caches only a command that does not link.
     compile_it = [*compiler, *WARNINGS, "-pthread", f"-I{relative(top / 'lib/include')}",
                   "-c", relative(source), "-o", compiled]
-    if top != TOP and source.suffix == ".cpp":
-        compile_it += ["-include", KJ_COMPAT]
-    link_it = [*compiler, "-pthread", compiled, "-o", program]
-    if build:
-        libraries = build.resolve() / "lib"
-        link_it += [f"-L{libraries}", f"-Wl,-rpath,{libraries}", "-lgeolru",
-                    "-Wl,--as-needed", "-lcapnp", "-lkj", "-lmicrohttpd", "-lsqlite3"]
+    libraries = build.resolve() / "lib"
+    link_it = [*compiler, "-pthread", compiled, "-o", program,
+               f"-L{libraries}", f"-Wl,-rpath,{libraries}", "-lgeolru",
+               "-Wl,--as-needed", "-lcapnp", "-lkj", "-lmicrohttpd", "-lsqlite3"]
     for command in (compile_it, link_it, [program]):
         done = subprocess.run(command, cwd=TOP, capture_output=True, text=True, timeout=600, check=False)
         expect(done.returncode == 0, f"with the headers of {top}: {done.stderr.strip()[:3000]}")
     return done.stdout
 
 
-def add_program(release, source):
-    @case(f"library: {release.version}/{source.name} runs with today's library")
+def add_example(release, name):
+    @case(f"library: the example {name} of {release.version} runs today")
     def _(world):
-        build_and_run(source, TOP, world.build, world.log_dir)
-
-    if builds_all():
-        @case(f"library: {release.version}/{source.name} uses nothing that came after its release")
-        def _(world):
-            build_and_run(source, release.source, release.build, world.log_dir)
+        build_and_run(release.source / "demo/examples" / name, TOP, world.build, world.log_dir)
 
 
-def add_example(name, releases):
-    @case(f"library: the example {name} of {' and '.join(each.version for each in releases)} runs today")
-    def _(world):
-        build_and_run(releases[0].source / "demo/examples" / name, TOP, world.build, world.log_dir)
-
-
-def distinct_examples():
-    """Returns the releases by the name and content of an example. An example includes no file of its own."""
-    found = collections.defaultdict(list)
-    for release in RELEASES:
-        for name, content in release.examples():
-            found[name, content].append(release)
-    return found
-
-
-def program_for(header, is_linked):
+def program_for(header):
     """Returns a C program that repeats each prototype of `header`, and prints its constants and offsets.
 
     C refuses a repeated prototype with other types, and the linker a function that is gone.
     """
     code = re.sub(r"//.*|(?m:^#.*)", "", header)
     prototypes = re.findall(r"GEOLRU_API [^;]*;", code)
-    functions = [re.search(r"(\w+)\(", each)[1] for each in prototypes] if is_linked else []
+    functions = [re.search(r"(\w+)\(", each)[1] for each in prototypes]
     numbers = re.findall(r"GEOLRU_\w+", "".join(re.findall(r"enum[^{;]*{([^}]*)}", code)))
     for name, body in re.findall(r"typedef struct (\w+) {([^}]*)}", code):
         members = [re.search(r"\(\*(\w+)\)|(\w+)(\[\d+\])?$", each) for each in body.split(";")[:-1]]
@@ -81,23 +57,20 @@ def program_for(header, is_linked):
                       "}\n"])
 
 
-@for_each_release("library: every function, constant and struct member of the C interface of {} is unchanged",
-                  RELEASES[1:])
+@for_each_release("library: every function, constant and struct member of the C interface of {} is unchanged")
 def _(world, release):
     def numbers(top, build):
         source = world.log_dir / "interface.c"
-        source.write_text(program_for(header, is_linked=bool(build)), "utf-8")
+        source.write_text(program_for(header), "utf-8")
         return set(build_and_run(source, top, build, world.log_dir).splitlines())
 
     header = (release.source / "lib/include/geolru.h").read_text("utf-8")
-    released = numbers(release.source, release.build if release.is_built else None)
+    released = numbers(release.source, release.build)
     today = numbers(TOP, world.build)
     expect("GEOLRU_MISS = 1" in released, "the release's constants were not found")
     expect(released == today, f"no longer true: {sorted(released - today)}")
 
 
-for version in RELEASES:
-    for each in sorted([*version.kept.glob("*.cpp"), *version.kept.glob("*.c")]):
-        add_program(version, each)
-for (example, _), versions in distinct_examples().items():
-    add_example(example, versions)
+for each in RELEASES:
+    for example in each.examples():
+        add_example(each, example)

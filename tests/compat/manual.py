@@ -15,14 +15,13 @@ import types
 from command_lines import for_each_release
 from harness import case, expect
 from library import WARNINGS
-from release import CXX, PYTHON, TOP, V0_9
+from release import CXX, PYTHON, RELEASES, TOP
 
 sys.path.append(str(TOP / "tests/docs"))
 docs = types.ModuleType("docs_run")
 docs.__file__ = str(TOP / "tests/docs/run")
 importlib.machinery.SourceFileLoader(docs.__name__, docs.__file__).exec_module(docs)
 
-WITH_MANUAL = [V0_9]
 # A case's folder links to the repository's lib/. With this relative path, ccache can share the objects.
 HEADERS = "-Ilib/include"
 BUILD_COMMAND = re.compile(r"(?m)^(c\+\+|cc) (.*) -o (\w+) \$\(pkg-config --cflags --libs geolru\)")
@@ -81,11 +80,11 @@ def add_pages(release):
             case(claim)(functools.partial(run_page, release=release, page=page))
 
 
-for each in WITH_MANUAL:
+for each in RELEASES:
     add_pages(each)
 
 
-@for_each_release("manual: the Python blocks and docstrings of {} run with today's package", WITH_MANUAL)
+@for_each_release("manual: the Python blocks and docstrings of {} run with today's package")
 def _(world, release):
     """The release's own test finds the examples in its checkout, and imports the package of any build."""
     variables = user_variables() | {"PYTHON": PYTHON, "PYTHONDONTWRITEBYTECODE": "1"}

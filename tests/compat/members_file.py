@@ -4,19 +4,28 @@ Each sample has format 1. It is from the geolru-node "paris-1" in the region "eu
 was killed while linked to one neighbour, and to a member in each of "us" and "ap". A member ignores a file
 that is over a day old, so the nodes here run with their wall clocks set back.
 """
+import functools
 import os
 import re
 import subprocess
 import time
 
-from command_lines import for_each_release
-from harness import eventually, expect, joined
+from harness import case, eventually, expect, joined
 from mixed_clusters import PATIENCE
 from processes import Node
-from release import CC, HERE, V0_8, V0_9
+from release import CC, HERE
 
-WITH_SAMPLE = [V0_8, V0_9]
+# Stored files must keep opening, so a sample stays when its release leaves release.py.
+SAMPLES = sorted(HERE.glob("*/members"))
 DOWNTIME_S = 150
+
+
+def for_each_sample(claim):
+    """Registers a function of the world and the path of a sample as one case for each sample."""
+    def register(function):
+        for sample in SAMPLES:
+            case(claim.format(sample.relative_to(HERE)))(functools.partial(function, sample=sample))
+    return register
 
 
 def written_at_s(members):
@@ -54,9 +63,9 @@ def record(world, release, sample):
 class Restart:
     """Starts today's nodes `DOWNTIME_S` after the sample was written."""
 
-    def __init__(self, world, release):
+    def __init__(self, world, sample):
         self.world, self.file = world, world.log_dir / "snapshots/members"
-        self.sample = (release.kept / "members").read_bytes()
+        self.sample = sample.read_bytes()
         expect(self.sample[:12] == b"GEOLRUMF\1\0\0\0", "the sample does not have format 1")
         variables = clock_variables(world, written_at_s(self.sample) + DOWNTIME_S)
         self.prefix = ["env", *(f"{name}={value}" for name, value in variables.items())]
@@ -85,28 +94,26 @@ def problems(node, code):
     return [each["text"] for each in node.ask("health")["problems"] if each["code"] == code]
 
 
-@for_each_release("members file: a member that awaits a witness writes every field of {}/members again",
-                  WITH_SAMPLE)
-def _(world, release):
-    restart = Restart(world, release)
+@for_each_sample("members file: a member that awaits a witness writes every field of {} again")
+def _(world, sample):
+    restart = Restart(world, sample)
     node = restart.start_with_sample("eu", "--connect-timeout", "1m")
     eventually(lambda: restart.file.stat().st_mtime != restart.untouched_at, "the first write", PATIENCE)
     node.kill()
     expect(restart.file.read_bytes() == restart.sample, "the member has lost or changed a field")
 
 
-@for_each_release("members file: a lone member reports the regions of {}/members as behind", WITH_SAMPLE)
-def _(world, release):
-    node = Restart(world, release).start_with_sample("eu", "--connect-timeout", "1s")
+@for_each_sample("members file: a lone member reports the regions of {} as behind")
+def _(world, sample):
+    node = Restart(world, sample).start_with_sample("eu", "--connect-timeout", "1s")
     eventually(lambda: len(problems(node, "region_behind")) == 2, "two regions are behind", PATIENCE)
     for region, text in zip(("ap", "us"), sorted(problems(node, "region_behind"))):
         expect(f'region "{region}"' in text, text)
 
 
-@for_each_release("members file: a member in another region than that of {}/members reports region_changed",
-                  WITH_SAMPLE)
-def _(world, release):
-    restart = Restart(world, release)
+@for_each_sample("members file: a member in another region than that of {} reports region_changed")
+def _(world, sample):
+    restart = Restart(world, sample)
     former_neighbour = restart.start("paris-2", "eu")
     node = restart.start_with_sample("europe", "--seed", former_neighbour.address)
     text = eventually(lambda: problems(node, "region_changed"), "the change of region", PATIENCE)[0]

@@ -5,7 +5,7 @@ from certificates import Authority
 from command_lines import for_each_release
 from harness import case, eventually, expect, holds, joined, lacks, let_clocks_pass
 from processes import Node, ask_each
-from release import V0_1, built
+from release import RELEASES
 
 PATIENCE = 30
 NEW = None  # Stands for today's build where a release is expected.
@@ -125,16 +125,16 @@ def add_upgrade(before, after):
         expect_no_rejections(nodes)
 
 
-for first, second in (pair for each in built for pair in ((each, NEW), (NEW, each))):
+for first, second in (pair for each in RELEASES for pair in ((each, NEW), (NEW, each))):
     add_upgrade(first, second)
     for way, place in itertools.product(SECURITY, ("one region", "another region")):
         add_pair(first, second, way, place)
 
 
-@case("cluster: two regions with nodes of all built versions relay each other's writes")
+@case("cluster: two regions with nodes of all versions relay each other's writes")
 def _(world):
     nodes = []
-    for region, version in itertools.product(("eu", "us"), (built[0], NEW, *built[1:])):
+    for region, version in itertools.product(("eu", "us"), (*RELEASES, NEW)):
         nodes.append(start(world, version, region, seeds=nodes))
     replicate_both_ways(nodes)
 
@@ -173,30 +173,6 @@ def _(world, release):
     expect_no_rejections(nodes)
 
 
-@for_each_release("cluster: {} gets only stubs of tagged values, by streams, catch-ups, fetches and loads",
-                  set(built) & {V0_1})
-def _(world, release):
-    new = start(world, NEW, "eu")
-    new.ask("set-tagged caught-up tagged group")
-    old = start(world, release, "eu", seeds=[new])
-    eventually(lambda: joined([new, old]), "the nodes find each other", PATIENCE)
-    old.ask("set streamed plain")
-    everywhere([new], lambda node: holds(node, "streamed", "plain"), "the value to overwrite")
-    new.ask("set-tagged streamed tagged group")
-    new.ask("fill 1 1000000 large- group")
-    new.ask("set last plain")
-    expect(new.ask(f"wait 0 {PATIENCE}s 1", 2 * PATIENCE)["acknowledged"], "no acknowledgement")
-    expect(holds(old, "last", "plain"), "a value without tags is missing")
-    let_clocks_pass()
-    for key in ("caught-up", "streamed", "large-0"):
-        expect("never came" in old.ask(f"why {key}")["why"], f"the old node has no stub of {key}")
-        old.ask(f"get {key}")  # A miss starts a fetch.
-        answer = old.ask(f"load {key} its-own")
-        expect(answer["loaded"] and answer["value"] == "its-own", f"the old node was given {key}")
-    expect(old.ask("stats")["fetches"] > 0, "the old node fetched nothing")
-    expect_no_rejections([new, old])
-
-
 @for_each_release("cluster: a node of {} relays the erase of a tag")
 def _(world, release):
     old = start(world, release, "eu")
@@ -226,7 +202,6 @@ def add_hand_over(drains, takes):
         expect_no_rejections([leaving, staying])
 
 
-for each in built:
-    if each is not V0_1:
-        add_hand_over(each, NEW)
-        add_hand_over(NEW, each)
+for each in RELEASES:
+    add_hand_over(each, NEW)
+    add_hand_over(NEW, each)

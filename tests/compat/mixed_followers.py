@@ -1,7 +1,6 @@
 """Followers of a release work on today's members, and today's followers on the members of a release.
 
-After a failover, a follower repeats each write that may have been lost. A set keeps its value, but with a
-node of 0.4 it may become an erase. These cases never accept the old value.
+After a failover, a follower repeats each write that may have been lost. A set keeps its value.
 """
 import contextlib
 import itertools
@@ -16,14 +15,9 @@ from harness import Proxy, case, eventually, expect, holds, joined, lacks
 from mixed_clusters import FAILURES, NEW, PATIENCE, SECURITY, everywhere, expect_no_rejections, name_of, start
 from processes import Node
 from python import variables_for
-from release import HERE, PYTHON, RELEASES, V0_4, V0_9
+from release import HERE, PYTHON, RELEASES
 from routes import request
 from server import both_versions
-
-WITH_FOLLOWERS = [each for each in RELEASES[3:] if each.is_built]
-# The cases for these releases run only with --all-releases.
-BEFORE_SECOND_LINKS = [each for each in WITH_FOLLOWERS if each in RELEASES[:7]]
-WITH_SECOND_LINKS = [each for each in RELEASES[7:] if each.is_built]
 
 
 class Follower(Node):
@@ -165,14 +159,13 @@ def follow(world, version, address, members):
     return follower
 
 
-def expect_failover(follower, member, versions):
+def expect_failover(follower, member):
     """Checks that the follower's writes leave no old value on its next member, and that the link works."""
     follower.wait_for("cache.health().member", member.name)
-    values = (None, "new") if V0_4 in versions else ("new",)
-    eventually(lambda: lacks(member, "erased") and member.ask("get set").get("value") in values,
+    eventually(lambda: lacks(member, "erased") and holds(member, "set", "new"),
                f"the old values end at {member.name}", PATIENCE)
     found = follower("[cache.fetch('set'), cache.fetch('erased')]")
-    expect(found[0] in values and found[1] is None, f"{follower.name} reads its set and its erase as {found}")
+    expect(found == ["new", None], f"{follower.name} reads its set and its erase as {found}")
     for key in ("only-read", "untouched"):
         expect(holds(member, key, "old"), f"the key {key} is lost, although the follower never wrote it")
         follower.expect(f"cache.get('{key}')", "old")
@@ -196,7 +189,7 @@ def add_crash(follows, crashes, stays):
             expect(all(holds(second, key, "old") for key in ("set", "erased")), "no write was lost")
             expect_no_rejections([first])
             first.kill()
-        expect_failover(follower, second, (follows, crashes, stays))
+        expect_failover(follower, second)
         follower.finish()
         expect_no_rejections([second])
 
@@ -210,7 +203,7 @@ def add_cut(follows, serves):
             wire.flowing.clear()
             # The set is sent into the cut, and the erase is made once the follower has given its member up.
             follower("[cache.set('set', b'new'), cache.erase('erased')]")
-            expect_failover(follower, members[1], (follows, serves))
+            expect_failover(follower, members[1])
             # The delayed set now reaches the first member, where it must not replace this later one.
             follower("cache.set('set', b'latest')")
             wire.flowing.set()
@@ -221,23 +214,6 @@ def add_cut(follows, serves):
             expect(all(holds(each, "untouched", "old") for each in members), "the healing has lost a key")
             follower.finish()
             expect_no_rejections(members)
-
-
-@for_each_release("follower: today's opens no second link to or beside a member of {}", BEFORE_SECOND_LINKS)
-def _(world, release):
-    with Wire(0) as wire:
-        members = start_region(world, wire, (NEW, release))
-        followers = [follow(world, NEW, each.address, [each, each]) for each in members]
-        time.sleep(1.5)  # A second link would have opened by now.
-        counts = [each.ask("stats")["followers"] for each in members]
-        expect(counts == [1, 1], f"the members count {counts} followers")
-        for follower, member in zip(followers, members):
-            os.kill(member.process.pid, signal.SIGSTOP)
-            follower("cache.get('absent')")
-            os.kill(member.process.pid, signal.SIGCONT)
-            follower.expect("cache.stats().hedges", 0)
-            follower.finish()
-        expect_no_rejections(members)
 
 
 def add_hedge(follows, pauses, answers):
@@ -266,12 +242,10 @@ def add_hedge(follows, pauses, answers):
             expect_no_rejections(members)
 
 
-for each in WITH_SECOND_LINKS:
+for each in RELEASES:
     add_hedge(NEW, NEW, each)
     add_hedge(NEW, each, NEW)
     add_hedge(each, each, NEW)
-
-for each in WITH_FOLLOWERS:
     for pair in ((each, NEW), (NEW, each)):
         add_calls(*pair)
         add_cut(*pair)
@@ -280,7 +254,7 @@ for each in WITH_FOLLOWERS:
         add_crash(*versions)
 
 
-@for_each_release("follower: one of {} follows today's server, and today's the release's", WITH_FOLLOWERS)
+@for_each_release("follower: one of {} follows today's server, and today's the release's")
 def _(world, release):
     with both_versions(world, release) as starters:
         for starter, version in zip(starters, (NEW, release)):
@@ -300,7 +274,7 @@ def counted_request(port):
         return json.loads(body)
 
 
-@for_each_release("follower: gunicorn runs a member for {}/web_app.py, which outlives workers", [V0_4, V0_9])
+@for_each_release("follower: gunicorn runs a member for {}/web_app.py, which outlives workers")
 def _(world, release):
     with rig.reserved_port() as port, rig.reserved_port() as listen:
         command = [PYTHON, "-P", "-m", "gunicorn", "-c", "python:geolru.gunicorn", "--timeout=120",
@@ -317,8 +291,7 @@ def _(world, release):
             master.stop()
 
 
-@for_each_release("follower: one of {} follows today's `python -m geolru`, and today's the release's",
-                  WITH_FOLLOWERS)
+@for_each_release("follower: one of {} follows today's `python -m geolru`, and today's the release's")
 def _(world, release):
     """This is the state of gunicorn after a reload with another package, because its member keeps running."""
     for follows, build in ((release, world.build), (NEW, release.build)):

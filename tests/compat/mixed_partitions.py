@@ -10,12 +10,10 @@ import itertools
 from command_lines import for_each_release
 from harness import eventually, expect, let_clocks_pass, poll
 from mixed_clusters import FAILURES, PATIENCE
-from release import RELEASES, builds_all
 from server import both_versions, import_as, servers
 
 relay = import_as("region_relay", "tests/support/network.py")
 
-SINCE_0_7 = [each for each in RELEASES[6:] if each.is_built]
 # With `reach`, a read cannot repair a difference between the regions. With the long timeout, a busy machine
 # does not make a server skip its neighbour.
 FLAGS = ["--session-keys", "session:", "--kept-keys", "session:", "--reach", "region", "--http", "any",
@@ -158,15 +156,12 @@ def partition_and_heal(world, release, breaks_links):
             server.stop()
 
 
-@for_each_release("partition: servers of {} and today's agree on the sessions that both sides have changed",
-                  SINCE_0_7)
+@for_each_release("partition: servers of {} and today's agree on the sessions that both sides have changed")
 def _(world, release):
     partition_and_heal(world, release, breaks_links=False)
 
 
 # After a short partition, the streams deliver the delayed writes. This one ends in catch-ups instead.
-if builds_all():
-    @for_each_release("partition: servers of {} and today's agree on their sessions after their links ended",
-                      SINCE_0_7)
-    def _(world, release):
-        partition_and_heal(world, release, breaks_links=True)
+@for_each_release("partition: servers of {} and today's agree on their sessions after their links ended")
+def _(world, release):
+    partition_and_heal(world, release, breaks_links=True)

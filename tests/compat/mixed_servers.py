@@ -7,16 +7,9 @@ import re
 from command_lines import for_each_release
 from harness import eventually, expect
 from python import run_python
-from release import RELEASES, V0_4, built
-from server import BUILT_WITH_SERVER, both_versions, servers
+from server import both_versions, servers
 from stored_data import expect_format
 
-WITH_ATOMIC_CALLS = [each for each in RELEASES[2:] if each.is_built]
-WITH_ZONES = [each for each in RELEASES[4:] if each.is_built]
-WITH_STATUS = WITH_KEPT_KEYS = [each for each in RELEASES[5:] if each.is_built]
-WITH_MEMBERS_FILE = [each for each in RELEASES[7:] if each.is_built]
-# The cases for these releases run only with --all-releases.
-BEFORE_MEMBERS_FILE = [each for each in WITH_ATOMIC_CALLS if each in RELEASES[:7]]
 # With the long timeout, a busy machine does not make a server skip its neighbour.
 IN_REGION = ["--region", "eu", "--listen", "127.0.0.1:0", "--fetch-timeout", "30s", "--decide-alone", "false",
              "--http", "any"]
@@ -44,8 +37,7 @@ def expect_writes(client, database):
 
 
 def add_mixed_pair(region):
-    @for_each_release(f"server: one of {{}} and today's share databases, TTLs, tags and counters in {region}",
-                      BUILT_WITH_SERVER)
+    @for_each_release(f"server: one of {{}} and today's share databases, TTLs, tags and counters in {region}")
     def _(world, release):
         with both_versions(world, release) as (released, today):
             old = released.start("--region", "one region", "--listen", "127.0.0.1:0")
@@ -66,7 +58,7 @@ for each in ("one region", "another region"):
     add_mixed_pair(each)
 
 
-@for_each_release("server: it opens the snapshot of {}, with its databases, TTLs and tags", BUILT_WITH_SERVER)
+@for_each_release("server: it opens the snapshot of {}, with its databases, TTLs and tags")
 def _(world, release):
     flags = ["--snapshot-dir", world.log_dir / "snapshot"]
     with both_versions(world, release) as (released, today):
@@ -76,7 +68,7 @@ def _(world, release):
         expect_writes(today.start(*flags).connect(), 3)
 
 
-@for_each_release("server: it opens a snapshot of format 2, with the hashes of {}", WITH_ATOMIC_CALLS)
+@for_each_release("server: it opens a snapshot of format 2, with the hashes of {}")
 def _(world, release):
     folder = world.log_dir / "snapshot"
     with both_versions(world, release) as (released, today):
@@ -93,27 +85,7 @@ def _(world, release):
         expect(500 < client("TTL", "hash") <= 1001, "the hash has lost its TTL")
 
 
-@for_each_release("server: its file of members survives a rollback to {}, and an upgrade",
-                  BEFORE_MEMBERS_FILE)
-def _(world, release):
-    folder = world.log_dir / "snapshot"
-    flags = ["--listen", "127.0.0.1:0", "--snapshot-dir", folder]
-    with both_versions(world, release) as (released, today):
-        first = today.start(*flags)
-        first.connect()("SET", "key", "value")
-        first.stop()
-        written = (folder / "members").read_bytes()
-        for starter in released, today:
-            expect((folder / "members").read_bytes() == written, "the release has changed the file")
-            server = starter.start(*flags)
-            client = server.connect()
-            eventually(lambda: client("GET", "key") == b"value", "the snapshot")
-            server.stop()
-        expect("members file: it was written" in server.log(), "the file was not read after the upgrade")
-
-
-@for_each_release("server: it remembers a region through crashes, an upgrade from {} and a rollback",
-                  WITH_MEMBERS_FILE)
+@for_each_release("server: it remembers a region through crashes, an upgrade from {} and a rollback")
 def _(world, release):
     folder = world.log_dir / "snapshot"
     flags = ["--region", "eu", "--listen", "127.0.0.1:0", "--snapshot-dir", folder]
@@ -153,7 +125,7 @@ def race(clients, *command):
         return list(zip(*threads.map(send, clients)))
 
 
-@for_each_release("server: atomic calls are atomic in a region with one of {} and today's", WITH_ATOMIC_CALLS)
+@for_each_release("server: atomic calls are atomic in a region with one of {} and today's")
 def _(world, release):
     script = "local n = (redis.call('GET', KEYS[1]) or 0) + 1; redis.call('SET', KEYS[1], n); return n"
     with both_versions(world, release) as (released, today):
@@ -178,7 +150,7 @@ def _(world, release):
             expect(server.metric("atomic_calls_unanswered_total") == 0, f"{server.program} got no answer")
 
 
-@for_each_release("server: one of {} and today's confirm each other's writes", WITH_ATOMIC_CALLS)
+@for_each_release("server: one of {} and today's confirm each other's writes")
 def _(world, release):
     with both_versions(world, release) as (released, today):
         old = join(released, [])
@@ -196,7 +168,7 @@ def _(world, release):
             expect(writer.metric("confirmations_skipped_total") == 0, f"{writer.program} skipped a neighbour")
 
 
-@for_each_release("server: counters and hashes survive an upgrade from {} and a rollback", WITH_ATOMIC_CALLS)
+@for_each_release("server: counters and hashes survive an upgrade from {} and a rollback")
 def _(world, release):
     with both_versions(world, release) as (released, today):
         region = [join(released, [])]
@@ -210,17 +182,17 @@ def _(world, release):
                            f"in step {step}, {command[0]} gave {replies}")
 
 
-def upgrade_and_lose_a_zone(world, release, upgraded):
-    """Upgrades some of the four servers of a full region, and then kills the first two, which are a zone."""
+@for_each_release("server: zones with one of {} and one of today's each hold the keys in use")
+def _(world, release):
+    """Upgrades one server in each zone of a full region, and then kills the first two, which are a zone."""
     sessions, pages = [f"session-{number}" for number in range(300)], itertools.count()
 
     def restart(starter, index):
         if region[index]:
             region[index].stop()
         others = [each for each in region[:index] + region[index + 1:] if each]
-        flags = ["--name", f"n{index}", "--capacity", "2MiB", "--copies", "2"]
-        if starter is today or release in WITH_ZONES:
-            flags += ["--zone", "ab"[index // 2], "--other-max-ttl", "30d"]
+        flags = ["--name", f"n{index}", "--capacity", "2MiB", "--copies", "2",
+                 "--zone", "ab"[index // 2], "--other-max-ttl", "30d"]
         region[index] = join(starter, others, *flags)
 
     def write_pages(count):
@@ -236,7 +208,7 @@ def upgrade_and_lose_a_zone(world, release, upgraded):
             restart(released, index)
         write_pages(4000)
         region[0].connect().pipeline([["SET", key, "s" * 200] for key in sessions])
-        for index in upgraded:
+        for index in (1, 2):
             restart(today, index)
             write_pages(100)
             expect_sessions(region[0], f"in step {index}")
@@ -248,18 +220,7 @@ def upgrade_and_lose_a_zone(world, release, upgraded):
         expect_sessions(region[2], "with their zone")
 
 
-@for_each_release("server: an upgrade from {} that adds zones keeps the keys in use", set(built) & {V0_4})
-def _(world, release):
-    upgrade_and_lose_a_zone(world, release, range(4))
-
-
-@for_each_release("server: zones with one of {} and one of today's each hold the keys in use", WITH_ZONES)
-def _(world, release):
-    upgrade_and_lose_a_zone(world, release, (1, 2))
-
-
-@for_each_release("server: one of {} and today's link while max_ttl changes, and name their zones",
-                  WITH_ZONES)
+@for_each_release("server: one of {} and today's link while max_ttl changes, and name their zones")
 def _(world, release):
     with both_versions(world, release) as (released, today):
         old = join(released, [], "--zone", "a", "--max-ttl", "1d", "--other-max-ttl", "2d")
@@ -271,7 +232,7 @@ def _(world, release):
             expect(zones == [b"a", b"b"], f"{reader.program} lists the zones {zones}")
 
 
-@for_each_release("server: one of {} and today's each hold all kept keys in a full region", WITH_KEPT_KEYS)
+@for_each_release("server: one of {} and today's each hold all kept keys in a full region")
 def _(world, release):
     flags = ["--capacity", "2MiB", "--kept-keys", "lock:"]
     locks = [f"lock:{number}" for number in range(100)]
@@ -289,7 +250,7 @@ def _(world, release):
             expect(found == len(locks), f"{staying.program} holds only {found} kept keys")
 
 
-@for_each_release("server: one of {} and today's show each other in /status", WITH_STATUS)
+@for_each_release("server: one of {} and today's show each other in /status")
 def _(world, release):
     def shows_both(server):
         status, text = server.http("/status")
@@ -302,7 +263,7 @@ def _(world, release):
             eventually(lambda: shows_both(server), f"{server.program} reports two healthy members", 30)
 
 
-@for_each_release("server: workers of {} and of today take the URL in the other's GEOLRU.STATUS", WITH_STATUS)
+@for_each_release("server: workers of {} and of today take the URL in the other's GEOLRU.STATUS")
 def _(world, release):
     code = ("import geolru, sys; cache = geolru.Cache.from_url(sys.argv[1], codec='raw'); "
             "assert cache.wait_ready(30); cache.set('key', b'value'); assert cache.drain(30)")

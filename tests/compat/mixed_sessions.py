@@ -10,7 +10,6 @@ from mixed_servers import join
 from release import RELEASES
 from server import both_versions
 
-WITH_LISTS = [each for each in RELEASES[4:] if each.is_built]
 # With the long lag, a row's period outlasts a case.
 LISTS = ["--database-keys", "row:", "--session-keys", "session:", "--source-lag", "2m"]
 
@@ -40,8 +39,7 @@ def linked_by_wire(starters, regions):
             server.stop()
 
 
-@for_each_release("lists: between {} and today's, a delayed erase beats the later set of a row or a session",
-                  WITH_LISTS)
+@for_each_release("lists: between {} and today's, a delayed erase beats the later set of a row or a session")
 def _(world, release):
     def expect_everywhere(values, what):
         for client in clients:
@@ -63,8 +61,7 @@ def _(world, release):
         expect_everywhere([None, None, b"late"], "only the key that is not listed keeps its value")
 
 
-@for_each_release("lists: between {} and today's, a large session replaces its old value without a miss",
-                  [each for each in RELEASES[5:] if each.is_built])
+@for_each_release("lists: between {} and today's, a large session replaces its old value without a miss")
 def _(world, release):
     def has_arrived(reader, key, value):
         found = reader("GET", key)
@@ -115,12 +112,12 @@ def add_follower(release, follows, serves):
                 follower.finish()
 
 
-for each in WITH_LISTS:
+for each in RELEASES:
     add_follower(each, each, NEW)
     add_follower(each, NEW, each)
 
 
-@for_each_release("sentinel: a server of {} and today's each take over the clients of the other", WITH_LISTS)
+@for_each_release("sentinel: a server of {} and today's each take over the clients of the other")
 def _(world, release):
     flags = ["--sentinel-name", "cache", "--session-keys", "db3/"]
     with both_versions(world, release) as (released, today):
@@ -143,7 +140,7 @@ def _(world, release):
             leaving = staying
 
 
-@for_each_release("dogpile: the back ends of {} and of today share values and mutexes", WITH_LISTS)
+@for_each_release("dogpile: the back ends of {} and of today share values and mutexes")
 def _(world, release):
     member = start_member(world, NEW)
     old, new = (Follower(world, version, member.address, ["--dogpile"]) for version in (release, NEW))

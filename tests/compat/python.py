@@ -2,31 +2,21 @@
 import inspect
 import json
 import os
-import pathlib
 import subprocess
 
 from command_lines import for_each_release
 from harness import expect
-from release import PYTHON, RELEASES
+from release import PYTHON
 
-WITH_PYTHON = RELEASES[1:]
-# The public names of each module. None stands for its `__all__`.
-MODULES = {"0.2": {"geolru": None, "geolru.django": ["GeolruCache"], "geolru.flask": ["GeolruCache"],
-                   "lru_cache.lru_cache": ["LRUCache"],
-                   "lru_cache.lru_cache_distributed": ["LRUCacheDistributed"]}}
-MODULES["0.3"] = MODULES["0.2"] | {"geolru.asgi": ["lifespan"], "geolru.django_sessions": ["SessionStore"],
-                                   "geolru.gunicorn": ["pre_fork", "post_worker_init", "worker_exit"]}
-MODULES["0.4"] = MODULES["0.3"]
-MODULES["0.5"] = MODULES["0.4"] | {"geolru.dogpile": ["GeolruBackend"]}
-MODULES["0.6"] = MODULES["0.5"]
-MODULES["0.7"] = MODULES["0.6"]
-MODULES["0.8"] = MODULES["0.7"]
-MODULES["0.9"] = {"geolru": None, "geolru.asgi": ["lifespan"], "geolru.django": ["GeolruCache"],
-                  "geolru.django_sessions": ["SessionStore"], "geolru.dogpile": ["GeolruBackend"],
-                  "geolru.flask": ["GeolruCache"],
-                  "geolru.gunicorn": ["pre_fork", "post_worker_init", "worker_exit"],
-                  "lru_cache.lru_cache": ["LRUCache"],
-                  "lru_cache.lru_cache_distributed": ["LRUCacheDistributed"]}
+# For each release, the public names of each module. None stands for its `__all__`.
+MODULES = {
+    "0.9": {"geolru": None, "geolru.asgi": ["lifespan"], "geolru.django": ["GeolruCache"],
+            "geolru.django_sessions": ["SessionStore"], "geolru.dogpile": ["GeolruBackend"],
+            "geolru.flask": ["GeolruCache"],
+            "geolru.gunicorn": ["pre_fork", "post_worker_init", "worker_exit"],
+            "lru_cache.lru_cache": ["LRUCache"],
+            "lru_cache.lru_cache_distributed": ["LRUCacheDistributed"]},
+}
 
 
 def variables_for(release, build):
@@ -44,11 +34,10 @@ def run_python(release, build, code, *arguments):
     return done.stdout
 
 
-@for_each_release("python: {}/calls.py runs with today's package, and `cached` makes the same keys",
-                  WITH_PYTHON)
+@for_each_release("python: {}/calls.py runs with today's package, and `cached` makes the same keys")
 def _(world, release):
     released, today = (json.loads(run_python(release, build, "import calls; calls.main()"))
-                       for build in (release.reference, world.build))
+                       for build in (release.build, world.build))
     changed = [f"{old} is now {new}" for old, new in zip(released, today, strict=True) if old != new]
     expect(released and not changed, "; ".join(changed))
 
@@ -58,24 +47,14 @@ def pass_values(world, release, writer, reader):
     run_python(release, reader, "import stored; stored.main()", world.log_dir, "read")
 
 
-@for_each_release("python: today's package reads the values that {}/stored.py has stored", WITH_PYTHON)
+@for_each_release("python: today's package reads the values that {}/stored.py has stored")
 def _(world, release):
-    pass_values(world, release, release.reference, world.build)
+    pass_values(world, release, release.build, world.build)
 
 
-@for_each_release("python: a released package reads the values that {}/stored.py stores with today's",
-                  RELEASES[2:])
+@for_each_release("python: a released package reads the values that {}/stored.py stores with today's")
 def _(world, release):
-    pass_values(world, release, world.build, release.reference)
-
-
-@for_each_release("python: a result whose stored form differs from that of {} is a miss in both directions",
-                  [each for each in RELEASES[2:] if each.is_built])
-def _(world, release):
-    code = pathlib.Path(__file__).with_name("changed_forms.py").read_text()
-    for name, builds in (("up", (release.build, world.build)), ("down", (world.build, release.build))):
-        for build, action in zip(builds, ("write", "read")):
-            run_python(release, build, code, f"{world.log_dir}/{name}", action, name)
+    pass_values(world, release, world.build, release.build)
 
 
 def print_interface(modules):
@@ -108,8 +87,7 @@ def print_interface(modules):
                     describe(f"{module}.{name}.{member}", getattr(thing, member, None))
 
 
-@for_each_release("python: every public name and parameter of {} is still there",
-                  [each for each in WITH_PYTHON if each.is_built])
+@for_each_release("python: every public name and parameter of {} is still there")
 def _(world, release):
     code = f"{inspect.getsource(print_interface)}\nprint_interface({MODULES[release.version]})"
     released, today = (set(run_python(release, build, code).splitlines())

@@ -18,11 +18,11 @@ from harness import eventually, expect
 from members_file import clock_variables, written_at_s
 from mixed_clusters import NEW, PATIENCE
 from mixed_followers import Follower
-from release import V0_9
 from server import both_versions, servers
 from stored_data import expect_format
 
-WITH_SAMPLES = [V0_9]
+# For each release, the format in which it wrote the snapshot of each region.
+FORMATS = {"0.9": {"ap": 1, "us": 1, "eu": 2}}
 DOWNTIME_S = 30
 # With `reach`, a server answers from its own snapshot, and fetches nothing from the others.
 FLAGS = ["--cluster", "shop", "--listen", "127.0.0.1:0", "--http", "any", "--reach", "region",
@@ -131,11 +131,10 @@ def expect_loaded_entries(follower):
     follower.finish()
 
 
-@for_each_release("snapshot: today's servers open the recorded ones of {}, with every kind of entry",
-                  WITH_SAMPLES)
+@for_each_release("snapshot: today's servers open the recorded ones of {}, with every kind of entry")
 def _(world, release):
     folder = shutil.copytree(release.kept / "snapshots", world.log_dir / "snapshots")
-    for region, version in (("ap", 1), ("us", 1), ("eu", 2)):
+    for region, version in FORMATS[release.version].items():
         expect_format(folder / region, version)
         (folder / region).chmod(0o700)
     variables = clock_variables(world, written_at_s((folder / "eu/members").read_bytes()) + DOWNTIME_S)

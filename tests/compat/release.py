@@ -20,8 +20,9 @@ PYTHON = os.environ.get("PYTHON") or shutil.which("python3", path=f"/usr/bin:{os
 LINKER = ["-Dcpp_link_args=-fuse-ld=lld"] if shutil.which("ld.lld") else []
 # Compilers fill gigabytes with small objects, and run faster on a heap of huge pages.
 BUILD_VARIABLES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432"}
-# Without this header, g++ 16 compiles neither the releases before 0.5 nor geolru/capnp.hpp before 0.9.
-KJ_COMPAT = TOP / "lib/include/geolru/kj_compat.hpp"
+OPTIONS = ["-Doptimization=0", "-Ddebug=false", "-Dunity=on", "-Dunity_size=100",
+           "-Dcpp_args=-w --param=ggc-min-heapsize=1048576", *LINKER,
+           "-Ddefault_library=shared", "-Ddemo=enabled", "-Dserver=enabled", "-Dpython=enabled"]
 
 
 @functools.cache
@@ -32,24 +33,18 @@ def tool_versions():
 
 @dataclasses.dataclass(frozen=True)
 class Release:
-    version: str  # Also the name of the folder with the programs and command lines that describe the release.
+    version: str  # Also the name of the folder with the command lines and samples that describe the release.
     commit: str
-    features: tuple[str, ...]
-    targets: tuple[str, ...]
-    is_complete: bool = False  # Whether the kept text files repeat all that the earlier releases have.
-    has_kj_compat: bool = False  # Whether the release has its own KJ_COMPAT, which clashes with a copy.
 
     @property
-    def options(self):
-        include = "" if self.has_kj_compat else f" -include {KJ_COMPAT.name}"
-        return ["-Doptimization=0", "-Ddebug=false", "-Dunity=on", "-Dunity_size=100",
-                f"-Dcpp_args=-w --param=ggc-min-heapsize=1048576{include}", *LINKER,
-                "-Ddefault_library=shared", *(f"-D{feature}=enabled" for feature in self.features)]
+    def targets(self):
+        """To save build time, geolru-sim is left out. Its flags, keys and names are kept in text files."""
+        return ["demo/geolru-node", "server/geolru-server", "python", f"lib/libgeolru.so.{self.version}.0"]
 
     @property
     def folder(self):
         """The name covers the inputs of the build, so all clones of one user can share the folder."""
-        digest = hashlib.sha256("\n".join([*self.options, *tool_versions()]).encode()).hexdigest()
+        digest = hashlib.sha256("\n".join([*OPTIONS, *tool_versions()]).encode()).hexdigest()
         return CACHE / f"{self.commit[:12]}-{digest[:12]}"
 
     @property
@@ -61,19 +56,6 @@ class Release:
         return self.folder / "build"
 
     @property
-    def is_built(self):
-        """Whether this run builds the release. The source of every release is always there."""
-        return self in built
-
-    @property
-    def reference(self):
-        """The build that shows how the release behaves: its own, or else that of the latest release.
-
-        The latest release can stand in because it has passed these checks against all earlier releases.
-        """
-        return self.build if self.is_built else RELEASES[-1].build
-
-    @property
     def kept(self):
         return HERE / self.version
 
@@ -83,10 +65,9 @@ class Release:
         return [line for line in lines if not line.startswith("#")]
 
     def examples(self):
-        """Returns the file name and git's hash of each example in C++ and C. It needs no checkout."""
-        listing = self._git("ls-tree", f"{self.commit}:demo/examples").decode()
-        files = [line.split()[2:] for line in listing.splitlines()]
-        return [(name, digest) for digest, name in files if name.endswith((".cpp", ".c"))]
+        """Returns the file name of each example in C++ and C. It needs no checkout."""
+        names = self._git("ls-tree", "--name-only", f"{self.commit}:demo/examples").decode().splitlines()
+        return [name for name in names if name.endswith((".cpp", ".c"))]
 
     def manual(self):
         """Returns the text of each page of the manual that has a block, by path. It needs no checkout."""
@@ -94,12 +75,11 @@ class Release:
         return {name.partition(":")[2]: self._git("show", name).decode() for name in found.splitlines()}
 
     def prepare(self):
-        """Checks the source out, and builds the targets if this run needs them. Resumes interrupted work."""
+        """Checks the source out, and builds the targets. Resumes interrupted work."""
         with self._locked():
             if not self.source.exists():
                 self._check_out()
-            if self.is_built:
-                self._build()
+            self._build()
 
     @contextlib.contextmanager
     def _locked(self):
@@ -109,13 +89,11 @@ class Release:
             yield
 
     def _build(self):
-        folders = filter(None, [str(self.folder), os.environ.get("CPLUS_INCLUDE_PATH")])
-        variables = os.environ | BUILD_VARIABLES | {"CPLUS_INCLUDE_PATH": os.pathsep.join(folders)}
+        variables = os.environ | BUILD_VARIABLES
         if not (self.build / "build.ninja").exists():
             print(f"Building version {self.version} in {self.folder}/", flush=True)
             shutil.rmtree(self.build, ignore_errors=True)
-            shutil.copy(KJ_COMPAT, self.folder)  # The build outlives this clone.
-            self._quietly("meson", "setup", self.build, self.source, *self.options, env=variables)
+            self._quietly("meson", "setup", self.build, self.source, *OPTIONS, env=variables)
         jobs = os.environ.get("GEOLRU_TEST_JOBS") or str(len(os.sched_getaffinity(0)))
         self._quietly("ninja", "-C", self.build, "-j", jobs, *self.targets, env=variables)
 
@@ -139,54 +117,10 @@ class Release:
         unfinished.rename(self.source)
 
 
-# Protocols 4 and 5.
-V0_1 = Release("0.1", "6bf7eaae8bcd3e9291089fae5f4ce98baa74c595", ("demo",),
-               ("demo/geolru-node", "demo/geolru-sim", "lib/libgeolru.so.0.1.0"))
-# Protocols 4 to 6, and snapshot format 1. To save build time geolru-sim is left out from this release on, and
-# the flags, keys and names that a release added to it are kept in text files instead.
-V0_2 = Release("0.2", "7f54f448284a512debbdd499b4d6238d967dd609", ("demo", "server", "python"),
-               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.2.0"))
-# Protocols 5 to 7, and snapshot format 2.
-V0_3 = Release("0.3", "bae661da3da441d09f0469e9a323b796b4bd5957", ("demo", "server", "python"),
-               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.3.0"))
-# Protocols 5 to 8, of which 8 adds followers, and snapshot format 2.
-V0_4 = Release("0.4", "2812a24ee7ed37d042e4c3cb875ce4743c2cae38", ("demo", "server", "python"),
-               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.4.0"))
-# Protocols 5 to 9, of which 9 adds zones, and snapshot format 2.
-V0_5 = Release("0.5", "c9673c7140338c6f5dd9ea0dc927f01e4edcb5b9", ("demo", "server", "python"),
-               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.5.0"))
-# Protocols 5 to 10, and snapshot format 2.
-V0_6 = Release("0.6", "a820c85c540db322a7b103be7c128e9356d45109", ("demo", "server", "python"),
-               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.6.0"))
-# Protocols 5 to 11, and snapshot format 2 with flushes and the two flags for forgotten writes.
-V0_7 = Release("0.7", "8fff79e13e1a02fe2c14e172f1bfcae73e281ab2", ("demo", "server", "python"),
-               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.7.0"))
-# Protocols 5 to 12, of which 12 adds second links, snapshot format 2, and format 1 of the file `members`.
-V0_8 = Release("0.8", "10677d9f88088c600e9bd8fc14e65a0e0d03e6b0", ("demo", "server", "python"),
-               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.8.0"))
-# Protocols 5 to 13, snapshot format 2, and format 1 of the file `members`.
-V0_9 = Release("0.9", "d9b8308134ee3c5dd9de2c802ed0f4f2f83951a8", ("demo", "server", "python"),
-               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.9.0"),
-               is_complete=True, has_kj_compat=True)
-RELEASES = (V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8, V0_9)
-
-# The releases that this run builds. `run` chooses them before it imports the cases.
-built = [RELEASES[-1]]
-
-
-def builds_all():
-    return len(built) == len(RELEASES)
-
-
-def lines_up_to(release, name):
-    """Returns the kept lines of a release, and then those of earlier releases, back to a complete one."""
-    lines = []
-    for each in RELEASES[RELEASES.index(release)::-1]:
-        if (each.kept / name).exists():
-            lines += each.lines_of(name)
-        if each.is_complete:
-            break
-    return lines
+RELEASES = [
+    # Protocol 13, snapshot formats 1 and 2, and format 1 of the file `members`.
+    Release("0.9", "d9b8308134ee3c5dd9de2c802ed0f4f2f83951a8"),
+]
 
 
 def prepare_all():

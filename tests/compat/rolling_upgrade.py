@@ -13,7 +13,6 @@ from command_lines import for_each_release
 from harness import eventually, expect, poll
 from mixed_clusters import FAILURES, NEW, PATIENCE, name_of
 from mixed_followers import Follower
-from release import RELEASES, V0_9
 from server import both_versions
 
 REGIONS = {"paris": "eu", "dublin": "eu", "ohio": "us"}
@@ -116,7 +115,7 @@ class Cluster:
 
 
 @for_each_release("upgrade: a cluster of {} with busy followers loses no write in a rolling upgrade and a "
-                  "rollback", [each for each in RELEASES[RELEASES.index(V0_9):] if each.is_built])
+                  "rollback")
 def _(world, release):
     with contextlib.ExitStack() as stack:
         ports = [stack.enter_context(rig.reserved_port()) for _ in REGIONS]

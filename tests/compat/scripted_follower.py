@@ -4,7 +4,6 @@ It takes the flags and gives the first line of `geolru-node --json`, so that `pr
 geolru-node itself has no commands for fetches, atomic calls and confirmations.
 """
 import argparse
-import importlib
 import itertools
 import json
 import logging
@@ -27,7 +26,7 @@ def error_of(call):
 
 def dogpile_region(options):
     import dogpile.cache
-    importlib.import_module("geolru.dogpile")  # Release 0.4 lacks this module.
+    import geolru.dogpile  # noqa: F401 (registers the back end)
     return dogpile.cache.make_region().configure("geolru", arguments={"from_env": False, **options})
 
 

@@ -6,9 +6,9 @@ import re
 import shlex
 import subprocess
 
-from command_lines import expect_shape, flags_in, for_each_release, kept_keys_for, places_for, words_of
+from command_lines import KEPT_KEYS, expect_shape, flags_in, for_each_release, places_for, words_of
 from harness import eventually, expect, poll
-from release import RELEASES, TOP, V0_2, lines_up_to
+from release import TOP
 
 
 def import_as(name, path):
@@ -21,16 +21,13 @@ def import_as(name, path):
 
 servers = import_as("server_harness", "tests/server/harness.py")
 
-WITH_SERVER = RELEASES[1:]
-BUILT_WITH_SERVER = [each for each in WITH_SERVER if each.is_built]
-
 
 @contextlib.contextmanager
 def both_versions(world, release):
     """Yields a starter of servers for a release, and one for today's build. They share a cluster name."""
     with contextlib.ExitStack() as stack:
         starters = []
-        for name, build in (("old", release.reference), ("new", world.build)):
+        for name, build in (("old", release.build), ("new", world.build)):
             folder = world.log_dir / name / world.log_dir.name
             folder.mkdir(parents=True)
             starters.append(servers.World(build, folder))
@@ -44,15 +41,14 @@ def has_only_settings(words):
     return len(words) == 2 * len(set(flags)) and all(re.fullmatch("--[a-z-]+", flag) for flag in flags)
 
 
-@for_each_release("server: it takes the settings of {} as flags, as variables and from a file", WITH_SERVER)
+@for_each_release("server: it takes the settings of {} as flags, as variables and from a file")
 def _(world, release):
     lines = release.lines_of("server_flags.txt")
     places, file = places_for(world), world.log_dir / "server.toml"
     with both_versions(world, release) as versions:
-        if release.is_built:
-            usage = subprocess.check_output([versions[0].program, "--help"], text=True)
-            unused = flags_in(usage) - flags_in(" ".join(lines_up_to(release, "server_flags.txt")))
-            expect(unused == {"--help", "--version", "--config", "--check-config"}, f"no line has {unused}")
+        usage = subprocess.check_output([versions[0].program, "--help"], text=True)
+        unused = flags_in(usage) - flags_in(" ".join(lines))
+        expect(unused == {"--help", "--version", "--config", "--check-config"}, f"no line has {unused}")
         for line in lines:
             words = words_of(line, world, **places)
             ways = [(words, {})]
@@ -76,17 +72,15 @@ def fields_of(line, reply):
 
 
 def add_commands(protocol):
-    @for_each_release(f"server: it gives the replies of {{}} in RESP{protocol}", WITH_SERVER)
+    @for_each_release(f"server: it gives the replies of {{}} in RESP{protocol}")
     def _(world, release):
         lines = release.lines_of("server_commands.txt")
-        flags = lines.pop(0).split() if lines[0].startswith("--") else []
+        flags = lines.pop(0).split()
         with both_versions(world, release) as versions:
             old, new = (version.start(*flags).connect(protocol) for version in versions)
-            if release.is_built:
-                known = {each[0].decode().upper() for each in old("COMMAND")}
-                unused = known - {line.removeprefix("~ ").split()[0]
-                                  for line in lines_up_to(release, "server_commands.txt")}
-                expect(known and not unused, f"server_commands.txt lacks {unused}")
+            known = {each[0].decode().upper() for each in old("COMMAND")}
+            unused = known - {line.removeprefix("~ ").split()[0] for line in lines}
+            expect(known and not unused, f"server_commands.txt lacks {unused}")
             for line in lines:
                 command = line.removeprefix("~ ")
                 for client in (old, new):
@@ -94,7 +88,7 @@ def add_commands(protocol):
                 released, today = old.read_typed(), new.read_typed()
                 is_alike = released[0] == today[0] and (line != command or released == today)
                 expect(is_alike, f"{command}: {today}, once {released}")
-                if release is not V0_2 and released[0] == "-":
+                if released[0] == "-":
                     expect(line.endswith("# refused"), f"the release refuses {command}: {released}")
                 released, today = servers.plain_form(*released), servers.plain_form(*today)
                 expect_shape(command, released, today)
@@ -106,14 +100,14 @@ for each in (2, 3):
     add_commands(each)
 
 
-@for_each_release("server: it answers the routes of {}, with every metric and label", BUILT_WITH_SERVER)
+@for_each_release("server: it answers the routes of {}, with every metric and label")
 def _(world, release):
     def series(text):
         return {re.sub(r'="[^"]*"', "", line.rpartition(" ")[0]) for line in text.splitlines()
                 if not line.startswith("#")}
 
     with both_versions(world, release) as versions:
-        old, new = (version.start_pair("--http", "any", *kept_keys_for(release))[0] for version in versions)
+        old, new = (version.start_pair("--http", "any", *KEPT_KEYS)[0] for version in versions)
         for server in (old, new):
             eventually(lambda: server.http("/readyz")[0] == 200, "the server is ready", 30)
         for path, method in (("/healthz", "GET"), ("/readyz", "GET"), ("/healthz", "HEAD"),

@@ -4,11 +4,8 @@ import time
 from command_lines import for_each_release
 from harness import eventually, expect, holds, joined, lacks
 from mixed_clusters import NEW, PATIENCE, count, everywhere, expect_no_rejections, start
-from release import RELEASES, V0_1, built
 
 ENTRIES = 306  # The values that `write_every_kind` leaves.
-WITH_SNAPSHOTS = [each for each in built if each is not V0_1]
-WITH_FORMAT_2 = [each for each in RELEASES[2:] if each.is_built]
 
 
 def write_every_kind(node):
@@ -60,7 +57,7 @@ def start_old_cluster(world, release, regions):
     return nodes
 
 
-@for_each_release("snapshot: a local cache opens the snapshot of {}", WITH_SNAPSHOTS)
+@for_each_release("snapshot: a local cache opens the snapshot of {}")
 def _(world, release):
     old = start(world, release, "eu", saving(world, "local"), listen="")
     write_every_kind(old)
@@ -70,7 +67,7 @@ def _(world, release):
     expect_tags(new)
 
 
-@for_each_release("snapshot: a cluster of {} stops, and returns whole with today's nodes", WITH_SNAPSHOTS)
+@for_each_release("snapshot: a cluster of {} stops, and returns whole with today's nodes")
 def _(world, release):
     regions = ("eu", "eu", "us")
     for node in start_old_cluster(world, release, regions):
@@ -84,8 +81,7 @@ def _(world, release):
     expect_no_rejections(nodes)
 
 
-@for_each_release("snapshot: a node of {} confirms an upgraded node's, without a key erased meanwhile",
-                  WITH_SNAPSHOTS)
+@for_each_release("snapshot: a node of {} confirms an upgraded node's, without a key erased meanwhile")
 def _(world, release):
     stays, upgraded = start_old_cluster(world, release, ("eu", "us"))
     upgraded.ask("set outdated value")
@@ -99,8 +95,7 @@ def _(world, release):
     expect_no_rejections([stays, new])
 
 
-@for_each_release("snapshot: format 2, of a node of {} that closed unconfirmed, waits for its peer",
-                  WITH_FORMAT_2)
+@for_each_release("snapshot: format 2, of a node of {} that closed unconfirmed, waits for its peer")
 def _(world, release):
     first, second = start_old_cluster(world, release, ("eu", "us"))
     first.ask("set outdated value")

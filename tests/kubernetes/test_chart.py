@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from cluster import NAMESPACE, ControlPlane, Kubelet
-from release import RELEASES, V0_6
+from release import RELEASES
 from rig import eventually
 
 CHART = "packaging/kubernetes/chart"
@@ -180,12 +180,12 @@ def test_an_old_release_upgrades_grows_and_rotates_its_credentials_without_losin
         claim, = plane.get("statefulset/aged")["spec"]["volumeClaimTemplates"]
         return claim["spec"]["resources"]["requests"]["storage"]
 
-    for release in {V0_6, RELEASES[-1]}:
-        release.prepare()
+    release = RELEASES[0]
+    release.prepare()
     for name in "klm":
         plane.add_node(name, f"zone-{name}")
-    plane.run(f"helm install aged {V0_6.source / CHART} {REQUIRED} --set capacity=292MiB,image=old")
-    images = {"old": V0_6.reference / "server"}
+    plane.run(f"helm install aged {release.source / CHART} {REQUIRED} --set capacity=292MiB,image=old")
+    images = {"old": release.build / "server"}
     kubelet = Kubelet(plane, f"aged-members.{NAMESPACE}.svc", images, hurries=True)
     eventually(kubelet.step, "three ready pods")
     await_one_cluster()

@@ -146,7 +146,7 @@ def asan(plan):
 
 @step("ci")
 def compat(plan):
-    """the programs and command lines of all releases, and the nodes and snapshots of the last"""
+    """the programs, command lines, nodes and stored files of release 0.9, beside today's build"""
     release = plan.check("build of the last release", "tests/compat/run --prepare", Load.ALL_CPUS,
                          count=as_preparation)
     plan.check("compatibility", "tests/compat/run build", Load.WAITS,
@@ -196,13 +196,6 @@ def models(plan):
 def site(plan):
     """the site of the documentation"""
     plan.check("site", "docs/build", Load.ONE_CPU, plan.install("tools of the site", "tools/deps docs"))
-
-
-@step("nightly")
-def compat_all(plan):
-    """also clusters with every release, which builds them all"""
-    plan.nightly("compatibility with every release", "tests/compat/run build --all-releases",
-                 plan.folder("build").build(), by_last_line)
 
 
 @step("nightly")
