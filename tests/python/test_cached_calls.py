@@ -160,7 +160,7 @@ def test_invalidate_all_covers_entries_without_its_tag(cache):
     rows = {}
     by_template = cache.cached(key="row:{key}", empty_ttl=60)(lambda key: rows.get(key))
     by_name = cache.cached(fresh)
-    cache.set_many({"row:old": "from release 0.2", by_name.cache_key(): "from release 0.2"})
+    cache.set_many({"row:old": "untagged", by_name.cache_key(): "untagged"})
     assert by_template("absent") is None
     rows.update(absent=1, old=2)
     by_template.invalidate_all()

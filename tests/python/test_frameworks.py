@@ -225,15 +225,15 @@ def test_flask_memoize_and_low_level_api():
 
 @pytest.fixture
 def locations(node):
-    """Yields two back ends of one cluster, and a node that writes as release 0.2 does."""
-    old = node(codec="pickle")
+    """Yields two back ends of one cluster, and a plain node, whose writes have no tag."""
+    plain = node(codec="pickle")
     with override_settings(CACHES={name: {
             "BACKEND": "geolru.django.GeolruCache", "LOCATION": name,
-            "OPTIONS": {"seeds": address_of(old), "connect_timeout": 60}}
+            "OPTIONS": {"seeds": address_of(plain), "connect_timeout": 60}}
                                    for name in ("default", "sessions")}):
         with caches["default"].cache as first, caches["sessions"].cache as second:
             assert first.wait_ready(60) and second.wait_ready(60)
-            yield caches["default"], caches["sessions"], old
+            yield caches["default"], caches["sessions"], plain
 
 
 def settle(*nodes):
@@ -241,34 +241,34 @@ def settle(*nodes):
         assert all(each.wait_applied(token, 60) for each in nodes)
 
 
-def test_clear_leaves_other_locations_and_removes_what_release_0_2_wrote(locations):
-    pages, sessions, old = locations
-    old.set_many({":1:old": 1, "another program": 1})
+def test_clear_leaves_other_locations_and_other_programs(locations):
+    pages, sessions, plain = locations
+    plain.set("another program", 1)
     for cache, name in ((pages, "page"), (sessions, "session")):
         cache.set(f"{name} set", 1)
         cache.add(f"{name} added", 1)
         cache.get_or_set(f"{name} loaded", 1)
         assert cache.incr(f"{name} set") == 2 and cache.touch(f"{name} added", 100)
-    settle(pages.cache, sessions.cache, old)
-    assert pages.get("old") == 1 and old[":1:page set"] == 2
+    settle(pages.cache, sessions.cache, plain)
+    assert plain[":1:page set"] == 2
     pages.clear()
-    settle(pages.cache, sessions.cache, old)
-    assert set(old) == {":1:session set", ":1:session added", ":1:session loaded", "another program",
-                        "settled"}
+    settle(pages.cache, sessions.cache, plain)
+    assert set(plain) == {":1:session set", ":1:session added", ":1:session loaded", "another program",
+                          "settled"}
 
 
-def test_clear_covers_entries_of_release_0_2_that_the_clearing_node_lacks(node):
-    old = node(codec="pickle", region="us")
+def test_clear_covers_untagged_entries_that_the_clearing_node_lacks(node):
+    plain = node(codec="pickle", region="us")
     keys = [str(number) for number in range(20)]
-    with django_caches("small", seeds=address_of(old), region="eu", MAX_ENTRIES=1, fetch_timeout=60,
+    with django_caches("small", seeds=address_of(plain), region="eu", MAX_ENTRIES=1, fetch_timeout=60,
                        connect_timeout=60), caches["default"].cache as small:
-        assert small.wait_applied(old.set_many({f":1:{key}": 1 for key in keys}), 60)
+        assert small.wait_applied(plain.set_many({f":1:{key}": 1 for key in keys}), 60)
         caches["default"].clear()
         assert [key for key in keys if caches["default"].get(key)] == []
 
 
 def test_locations_of_one_cluster_keep_their_own_values_of_a_key(locations):
-    pages, sessions, old = locations
+    pages, sessions, plain = locations
     pages.set("key", 1)
     settle(pages.cache, sessions.cache)
     assert sessions.get("key") is None and sessions.add("key", 10) and sessions.incr("key") == 11
@@ -280,16 +280,16 @@ def test_locations_of_one_cluster_keep_their_own_values_of_a_key(locations):
 
 
 def test_clear_leaves_other_prefixes_of_flask(node):
-    old = node(codec="pickle")
-    short, long = (geolru.flask.GeolruCache(key_prefix=prefix, seeds=address_of(old))
+    plain = node(codec="pickle")
+    short, long = (geolru.flask.GeolruCache(key_prefix=prefix, seeds=address_of(plain))
                    for prefix in ("a", "ab"))
     with short.cache, long.cache:
-        old.set_many({"aold": 1, "other": 1})
+        plain.set("another program", 1)
         assert short.set("key", 1) and short.inc("number") and long.set("key", 2)
-        settle(short.cache, long.cache, old)
+        settle(short.cache, long.cache, plain)
         short.clear()
-        settle(short.cache, long.cache, old)
-        assert set(old) == {"abkey", "other", "settled"}
+        settle(short.cache, long.cache, plain)
+        assert set(plain) == {"abkey", "another program", "settled"}
 
 
 @pytest.mark.parametrize("location, warnings", [

@@ -23,7 +23,7 @@ from markupsafe import Markup
 from werkzeug.datastructures import MultiDict
 
 import geolru
-from geolru._decorator import _keys_0_2
+from geolru._decorator import _canonical
 from support import output_of
 
 pytestmark = pytest.mark.filterwarnings("error::geolru.AmbiguousKeyWarning")
@@ -125,7 +125,7 @@ def test_random_calls_share_a_key_exactly_if_their_arguments_are_equal(cache):
     assert 500 < len(keys) < 3000
 
 
-def test_arguments_that_release_0_2_told_apart_keep_their_keys(cache):
+def test_ordinary_arguments_are_written_as_their_canonical_text(cache):
     key_of = cache.cached(anything).cache_key
     for value in [1, 1.5, "é", b"a", None, [1, (2,)], {"b": 1, "a": {2}}, Colour.red, Pair(1, 2), int,
                   decimal.Decimal(100), decimal.Decimal("-0.25"), decimal.Decimal("1E-9"), uuid.UUID(int=1),
@@ -133,18 +133,7 @@ def test_arguments_that_release_0_2_told_apart_keep_their_keys(cache):
                   MultiDict({"a": 1}),
                   collections.UserDict(a=1), collections.Counter("aab"), collections.OrderedDict(a=1, b=2),
                   collections.namedtuple("Point", "x")(1)]:
-        assert key_of(value) == f"test_keys.anything(({_keys_0_2.canonical(value)}),{{}})"
-
-
-@pytest.mark.parametrize("value", [Status.A, decimal.Decimal("1.50"), collections.OrderedDict(b=1, a=2),
-                                   MultiDict([("a", 1), ("a", 2)]), ROLES[str]("admin", "a")], ids=repr)
-def test_where_a_key_has_changed_the_old_one_is_erased_too(cache, value):
-    function, old = cache.cached(anything), f"test_keys.anything(({_keys_0_2.canonical(value)}),{{}})"
-    assert function.cache_key(value) != old
-    for erase in (function.invalidate, function.refresh, functools.partial(function.set, "new")):
-        cache[old] = "from an old worker"
-        erase(value)
-        assert old not in cache
+        assert key_of(value) == f"test_keys.anything(({_canonical.canonical(value)}),{{}})"
 
 
 @pytest.mark.parametrize("base, content",

@@ -6,10 +6,10 @@ import hashlib
 import inspect
 import math
 import weakref
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
-from . import _core, _decisions, _namespaces, _signature, _unshared
+from . import _core, _decisions, _signature, _unshared
 from ._cache import Cache
 from ._decisions import KEEP, CallTerms, Fetch, R, Steps, Unreachable
 from ._loads import _task_loads, _thread_loads
@@ -44,7 +44,7 @@ def _is_constant(default: Any) -> bool:
 
 
 class Backend:
-    """The entries of one namespace. They have the keys that release 0.2 gave them, and the namespace's tag.
+    """The entries of one namespace. They have the framework's own keys, and the namespace's tag.
 
     With `has_rivals`, other namespaces of the cluster may use the same keys. The first to write a key then
     keeps it, and the others use a spare key of their own.
@@ -339,10 +339,8 @@ class Backend:
             yield from self._fetch(places, "region", waits=True)
             yield from _decisions.erase(replica, places)  # A repeated write has no confirmation.
 
-    def clear(self, prefixes: Iterable[str]) -> None:
-        """The entries of release 0.2 have no tags. They are known by the prefixes of their keys."""
-        if not self._is_replicated:  # No other namespace uses this cache.
+    def clear(self) -> None:
+        if self._is_replicated:
+            self._cache._node().erase_tag(self._tag)
+        else:  # No other namespace uses this cache.
             self._cache.clear()
-            return
-        replica, node = self._cache._own(), self._cache._node()
-        _namespaces.erase(replica, self._tag, prefixes, lambda key: node.has_tag(key, self._tag) is None)

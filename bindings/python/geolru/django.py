@@ -19,7 +19,7 @@ from typing import Any
 
 from django.conf import settings  # type: ignore
 from django.core.cache import caches  # type: ignore
-from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache, default_key_func  # type: ignore
+from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache  # type: ignore
 from django.core.exceptions import ImproperlyConfigured  # type: ignore
 from django.utils.module_loading import import_string  # type: ignore
 
@@ -275,14 +275,9 @@ class GeolruCache(BaseCache):  # type: ignore
         await self._entries.arun(self._entries.delete_many([self._key(key, version) for key in keys]))
 
     async def aclear(self) -> None:
-        """Runs on a thread, because `clear` scans this node's entries."""
+        """Runs on a thread, because `clear` may wait for other nodes."""
         await asyncio.to_thread(self.clear)
 
     def clear(self) -> None:
         """Removes the entries of this LOCATION, whatever their prefix and version."""
-        aliases = [params for params in _configured().values() if _name_of(params) == self._location]
-        if self.key_func is not default_key_func or any(params.get("KEY_FUNCTION") for params in aliases):
-            self._entries.clear([""])
-            return
-        prefixes = {self.key_prefix, *(params.get("KEY_PREFIX", "") for params in aliases)}
-        self._entries.clear(f"{prefix}:" for prefix in prefixes)
+        self._entries.clear()

@@ -104,5 +104,5 @@ class GeolruCache(BaseCache):  # type: ignore
 
     def clear(self) -> bool:
         """Removes the entries of this CACHE_KEY_PREFIX."""
-        self._entries.clear([self._prefix])
+        self._entries.clear()
         return True

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 import geolru
 from geolru import _options
-from geolru._decorator import _keys_0_2
+from geolru._decorator import _canonical
 
 C = TypeVar("C", bound="LRUCache")
 
@@ -34,7 +34,7 @@ def _key_of(key: Hashable) -> str:
     if isinstance(key, str) and not key.startswith("\0"):
         return key
     try:
-        return "\0" + _keys_0_2.shortened(_keys_0_2.canonical(_normalised(key)))
+        return "\0" + _canonical.shortened(_canonical.canonical(_normalised(key)))
     except TypeError:
         raise TypeError(f"a key must be a string, a number or a tuple of these, not {key!r}") from None
 

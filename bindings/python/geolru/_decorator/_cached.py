@@ -14,7 +14,7 @@ from .._loads import _borrowing, _task_loads, _thread_loads
 from .._loads._terms import Refresh, Terms, borrowing_rule
 from .._methods import Bound, Method
 from .._options import NO_OPTIONS, EntryOptions, Key
-from . import _functions, _keys_0_2, _receivers, _rules
+from . import _functions, _receivers, _rules
 from ._arguments import Completer
 from ._results import Results
 from ._rules import KeyRule, Rules, TagRule
@@ -79,14 +79,13 @@ class _Cached:
             self._typed, namespace,
             choices.condition, borrowing_rule(choices.refresh, _borrowing.function_borrows),
             needs_thread=choices.refresh is None and callable(choices.key), on_unstorable=on_unstorable)
-        names = () if choices.key is not None else (_functions.name_of(function), _keys_0_2.name_of(function))
-        prefixes = [f"{name}(" for name in set(names)]
-        _errors.derived_prefixes.update(prefixes)
+        prefix = f"{_functions.name_of(function)}(" if choices.key is None else None
+        if prefix:
+            _errors.derived_prefixes.add(prefix)
         self._results = Results(
             cache, self._terms, Completer(self.rules.parameters, self.rules.unused(), self.rules.is_method),
-            self._key_of, self.rules.for_key_of_0_2(), self._options_of or (lambda *_, **__: choices.options),
-            prefixes, self._shelf.drop)
-        self._has_namesake = bool(names) and not self._claim(namespace)
+            self._key_of, self._options_of or (lambda *_, **__: choices.options), prefix, self._shelf.drop)
+        self._has_namesake = choices.key is None and not self._claim(namespace)
 
     def _claim(self, name: str) -> bool:
         """Returns False if another callable of this cache derives the same keys."""
@@ -165,9 +164,7 @@ class _Cached:
 
     def _refreshing(self) -> Any:
         def refresh(*args: Any, **kwargs: Any) -> Any:
-            key = self._key_of(*args, **kwargs)
-            self._results.erase_key_of_0_2(key, (args, kwargs))
-            return self._load(key, args, kwargs, self._terms._replace(reloads=True))
+            return self._load(self._key_of(*args, **kwargs), args, kwargs, self._terms._replace(reloads=True))
 
         async def arefresh(*args: Any, **kwargs: Any) -> Any:
             return await refresh(*args, **kwargs)

@@ -1,7 +1,7 @@
 """Writes arguments as text that is the same in every process, for keys. Equal text implies equal values.
 
-repr() would not do: it shows addresses, and the order of a set depends on the process's hash seed. Wherever
-`_keys_0_2` tells values apart correctly, the text is the same as there.
+repr() would not do: it shows addresses, and the order of a set depends on the process's hash seed. The text
+must never change, because nodes and snapshots share the keys.
 """
 import collections
 import dataclasses
@@ -16,8 +16,8 @@ from typing import Any
 from .. import _objects
 from .._errors import attempt
 from .._objects import INFRASTRUCTURE, PLAIN, SCALARS, SHOWN_AS_TEXT
-from . import _keys_0_2, _receivers
-from ._keys_0_2 import name_of, shortened
+from . import _receivers
+from ._canonical import name_of, shortened
 
 _PADDING_MAX = 64
 
@@ -212,7 +212,6 @@ def _read_once(receiver: Any, is_whole: bool) -> _receivers.Receiver:
     # A row without a primary key gets one at its flush.
     if type(receiver).__weakrefoffset__ and not _objects.is_row(receiver):
         known.remember(receiver, _QUIET._attributes)
-        attempt(_keys_0_2.of_receiver, receiver)  # It remembers the attributes of this moment, too.
     return known
 
 

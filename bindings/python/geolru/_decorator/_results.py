@@ -10,18 +10,17 @@ from ._arguments import Arguments, Completer
 
 
 class Results:
-    """`key_of_0_2` makes the key of release 0.2. Every default key begins with one of `prefixes`."""
+    """Every key begins with `prefix`, which is None if the user's rule makes the keys."""
 
     def __init__(self, cache: _core.Reader, terms: Terms, completer: Completer, key_of: Callable[..., Key],
-                 key_of_0_2: Callable[..., Key], options_of: Callable[..., EntryOptions | None],
-                 prefixes: list[str], on_replaced: Callable[[Key | None], object]) -> None:
+                 options_of: Callable[..., EntryOptions | None], prefix: str | None,
+                 on_replaced: Callable[[Key | None], object]) -> None:
         self._cache = cache
         self._terms = terms
         self._completer = completer
         self._key_of = key_of
-        self._key_of_0_2 = key_of_0_2
         self._options_of = options_of
-        self._prefixes = prefixes
+        self._prefix = prefix
         self._on_replaced = on_replaced  # Gets a key whose result goes, or None for all.
 
     def _calls(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Iterator[tuple[Key, Arguments]]:
@@ -37,21 +36,12 @@ class Results:
         if not is_found:
             raise refusals[0]
 
-    def _keys_of_0_2(self, key: Key, call: Arguments) -> list[Key]:
-        old = _errors.attempt(lambda: self._key_of_0_2(*call[0], **call[1]))
-        return [] if old in (None, key) else [old]  # With None, that release could not cache this call.
-
-    def erase_key_of_0_2(self, key: Key, call: Arguments) -> None:
-        for old in self._keys_of_0_2(key, call):
-            self._cache._own().discard(old)
-
     def cache_key(self, /, *args: Any, **kwargs: Any) -> Key:
         return next(self._calls(args, kwargs))[0]
 
     def _keys_to_erase(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[Key, ...]:
         """Covers every call that the arguments may mean, since a load is cheaper than an old value."""
-        keys = [each for key, call in self._calls(args, kwargs)
-                for each in (*self._keys_of_0_2(key, call), key)]
+        keys = [key for key, _ in self._calls(args, kwargs)]
         for key in keys:
             self._on_replaced(key)
         return tuple(dict.fromkeys(keys))
@@ -66,7 +56,7 @@ class Results:
     def invalidate_all(self) -> WriteToken:
         assert self._terms.namespace
         self._on_replaced(None)
-        return _namespaces.erase(self._cache._own(), self._terms.namespace, self._prefixes)
+        return _namespaces.erase(self._cache._own(), self._terms.namespace, self._prefix)
 
     async def ainvalidate_all(self) -> WriteToken:
         return await _decisions.in_thread(self.invalidate_all)
@@ -80,7 +70,6 @@ class Results:
             row = _terms.encoded(replica, result, options, self._terms, is_write=True)
         except _terms.Unstorable:
             row = None
-        self.erase_key_of_0_2(key, call)
         self._on_replaced(key)
         if row is None:
             return replica.node.erase(key)

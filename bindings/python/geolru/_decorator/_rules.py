@@ -10,7 +10,7 @@ from typing import Any
 from .._loads import _borrowing
 from .._objects import PLAIN
 from .._options import NO_OPTIONS, EntryOptions, Key, as_tags
-from . import _functions, _keys, _keys_0_2
+from . import _canonical, _functions, _keys
 
 KeyRule = str | Callable[..., Key] | None
 TagRule = Key | Iterable[Key] | Callable[..., Key | Iterable[Key]]
@@ -138,34 +138,25 @@ class Rules:
                             "key='user:{id}'")
         if getattr(self._function, "__name__", "<lambda>") == "<lambda>":
             raise TypeError("geolru: this function has no name to make keys from; pass key= to cached()")
-        writer = _keys.KeyWriter(on_left_out)
-        return self._default(_functions.name_of(self._function), writer.argument, writer.receiver,
-                             self._ignored)
+        return self._default_key(_keys.KeyWriter(on_left_out))
 
-    def for_key_of_0_2(self) -> Callable[..., Key]:
-        if self._key is not None:
-            return self.for_key()
-        return self._default(_keys_0_2.name_of(self._function), _keys_0_2.canonical, _keys_0_2.of_receiver,
-                             frozenset())
-
-    def _default(self, name: str, of_argument: Callable[[Any], str], of_receiver: Callable[[Any], str],
-                 ignored: frozenset[str]) -> Callable[..., Key]:
+    def _default_key(self, key_writer: _keys.KeyWriter) -> Callable[..., Key]:
         def part(parameter: inspect.Parameter) -> str:
             if self.is_method and parameter is self.parameters[0]:
                 return f"{{geolru_receiver({parameter.name})}}"
-            if ignored and parameter.kind == parameter.VAR_KEYWORD:
+            if self._ignored and parameter.kind == parameter.VAR_KEYWORD:
                 return f"{{geolru_key(geolru_kept({parameter.name}))}}"
             writer = f"geolru_ascii if geolru_type({parameter.name}) in geolru_plain else geolru_key"
             return f"{{({writer})({parameter.name})}}"
 
-        parts = ",".join(part(each) for each in self.parameters if each.name not in ignored)
-        is_short = f"geolru_len(geolru_text := f'{{geolru_name}}({parts})') <= {_keys_0_2.LENGTH_MAX}"
+        parts = ",".join(part(each) for each in self.parameters if each.name not in self._ignored)
+        is_short = f"geolru_len(geolru_text := f'{{geolru_name}}({parts})') <= {_canonical.LENGTH_MAX}"
         return self._compile(f"geolru_text if {is_short} else geolru_shortened(geolru_text)",
-                             geolru_name=name, geolru_len=len,
-                             geolru_key=of_argument, geolru_receiver=of_receiver,
+                             geolru_name=_functions.name_of(self._function), geolru_len=len,
+                             geolru_key=key_writer.argument, geolru_receiver=key_writer.receiver,
                              geolru_ascii=ascii, geolru_type=type, geolru_plain=PLAIN,
-                             geolru_kept=functools.partial(_without, ignored),
-                             geolru_shortened=_keys_0_2.shortened)
+                             geolru_kept=functools.partial(_without, self._ignored),
+                             geolru_shortened=_canonical.shortened)
 
     def for_options(self, options: EntryOptions | None, tags: TagRule) -> Callable[..., EntryOptions] | None:
         """Returns None if there are no tags, so that all calls have the same options."""

@@ -1,5 +1,5 @@
-modules = ['__init__.py', '_arguments.py', '_cached.py', '_flatten.py', '_functions.py', '_keys.py',
-  '_keys_0_2.py', '_rebuild.py', '_receivers.py', '_results.py', '_rules.py', '_shapes.py', '_shelf.py', '_typed.py']
+modules = ['__init__.py', '_arguments.py', '_cached.py', '_canonical.py', '_flatten.py', '_functions.py',
+  '_keys.py', '_rebuild.py', '_receivers.py', '_results.py', '_rules.py', '_shapes.py', '_shelf.py', '_typed.py']
 python.install_sources(modules, subdir : 'geolru/_decorator')
 foreach name : modules
   python_files += fs.copyfile(name)

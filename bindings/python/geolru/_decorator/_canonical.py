@@ -1,21 +1,18 @@
-"""The keys that release 0.2 makes of arguments. They must never change.
+"""Canonical text for keys. The text must never change, because nodes and snapshots share the keys.
 
-`invalidate` erases them too, since workers of that release may still run. `_keys` makes today's keys.
+`lru_cache` makes its keys with `canonical`. The decorator has finer rules in `_keys`, and shares `name_of`
+and `shortened`.
 """
 import dataclasses
 import datetime
 import decimal
 import enum
 import fractions
-import functools
 import hashlib
 import pathlib
 import uuid
-import weakref
 from collections.abc import Mapping, Set
 from typing import Any
-
-from .._errors import attempt
 
 _PLAIN = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 _SHOWN_AS_TEXT = (datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, fractions.Fraction,
@@ -59,48 +56,6 @@ def canonical(value: Any) -> str:
             return canonical(base.__getnewargs__(value)[0])  # type: ignore[attr-defined]
     raise TypeError(f"geolru: a {kind.__name__} has no key that is the same in every process; pass key= to "
                     "cached(), as in key=\"user:{user.id}\", or give the class a method __cache_key__()")
-
-
-_receivers: dict[int, tuple[weakref.ref[Any], str]] = {}
-
-
-def _of_attribute(value: Any) -> str:
-    try:
-        return canonical(value)
-    except TypeError:
-        # Proxies raise many kinds of errors for a missing attribute.
-        if identity := attempt(lambda: canonical(value.id)):
-            return f"{name_of(value.__class__)}<{identity}>"
-        raise
-
-
-def of_receiver(receiver: Any) -> str:
-    """Returns the key of a method's `self`.
-
-    An ordinary object is known by its class and by those attributes that have a key, such as an id. Another
-    attribute, such as a row of an ORM, counts by its own `id`. The rest, such as connections, are left out.
-    The attributes are read once, so that counters do not change the key.
-    """
-    if known := _receivers.get(id(receiver)):
-        return known[1]
-    try:
-        return canonical(receiver)
-    except TypeError:
-        if hasattr(type(receiver), "__cache_key__"):
-            raise
-    state = object.__getstate__(receiver)  # type: ignore[attr-defined]
-    attributes = {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else state or {}
-    parts = []
-    for name in sorted(attributes):
-        try:
-            parts.append(f"{name}={_of_attribute(attributes[name])}")
-        except (TypeError, RecursionError):
-            continue
-    text = shortened(f"{name_of(type(receiver))}<{','.join(parts)}>")
-    if type(receiver).__weakrefoffset__:
-        reference = weakref.ref(receiver, functools.partial(_receivers.pop, id(receiver)))
-        _receivers[id(receiver)] = reference, text
-    return text
 
 
 def shortened(key: str) -> str:
