@@ -39,7 +39,7 @@ class Price:
         return 2 * amount
 
 
-# Release 0.4 wrote these bytes for `Price().of`.
+# Stored values and task queues hold these bytes for `Price().of`.
 PICKLED_METHOD = (
     b"\x80\x05\x95V\x00\x00\x00\x00\x00\x00\x00\x8c\x0fgeolru._methods\x94\x8c\x05Bound\x94\x93\x94"
     b"\x8c\x0btest_layout\x94\x8c\x08Price.of\x94\x93\x94\x85\x94R\x94"

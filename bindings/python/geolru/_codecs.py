@@ -74,11 +74,6 @@ class Msgpack:
             return _envelope.opened(data, self.decode)
 
     @staticmethod
-    def is_marked(data: bytes) -> bool:
-        """Release 0.3 marks a result that does not fit its type with needless bytes in its length."""
-        return data[:3] in (b"\xdf\0\0", b"\xdd\0\0", b"\xdb\0\0")
-
-    @staticmethod
     def has_other_stamp(data: bytes, stamp: bytes) -> bool:
         return _STAMP in data and stamp not in data
 
@@ -102,10 +97,6 @@ class Json:
         if data[:1] == _envelope.START:
             return _envelope.opened(data, self.decode)
         return json.loads(data.decode("utf-8-sig"))
-
-    @staticmethod
-    def is_marked(data: bytes) -> bool:
-        return data.startswith(b"\t")
 
     @staticmethod
     def has_other_stamp(data: bytes, stamp: bytes) -> bool:

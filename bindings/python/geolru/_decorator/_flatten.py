@@ -55,7 +55,7 @@ class Flattener:
     """With `tags`, values of standard types name their type. The first record gets the `stamp`."""
 
     def __init__(self, tags: bool = False, stamp: str | None = None) -> None:
-        self.needs_envelope = False  # Release 0.3 could take a part for another member of a union.
+        self.needs_envelope = False  # A part's plain form could pass for another member of a union.
         self.has_record = False
         self.has_numbered_member = False
         self._tags = tags

@@ -5,8 +5,8 @@ plain values, or in an envelope. An envelope names the declared type, and is a m
 Named tuples and numbered enums need one, because their plain form has no names. If such a result has a
 dataclass or model, a stamp carries the fingerprint instead. Readers that do not know stamps skip it.
 
-Other types get no stamp. Their plain form is the one of release 0.3, byte for byte, because programs in other
-languages read it and `verify_share` compares it.
+Other types get no stamp. Their plain form must not change by a byte, because programs in other languages
+read it and `verify_share` compares it.
 """
 import functools
 from collections.abc import Callable, Iterator
@@ -93,8 +93,6 @@ class Typed:
             return rebuild(content) if rebuild and data[1] & REBUILT else content
         if rebuild is None:
             return self._codec.decode(data)
-        if self._codec.is_marked(data):
-            raise TypeError("the entry did not fit its writer's type, which is unknown")
         # An enum of integers may have been numbered when the entry was written.
         checks_stamp = shape.has_named_tuples or shape.has_integer_enums
         if checks_stamp and self._codec.has_other_stamp(data, self._stamp):
