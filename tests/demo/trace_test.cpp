@@ -75,6 +75,34 @@ TEST_CASE("trace: keys may contain separators and start with a number sign", "[s
   CHECK(Trace::parse("a\nb\n#sorted by key\n").keys == Keys{"a", "b"});
 }
 
+TEST_CASE("trace: a header of known names decides the separator, whatever the keys contain", "[sim]") {
+  const std::vector<std::pair<std::string, Keys>> cases{
+      {"time_s\top\tkey\n0\tget\t/tile/4,7,1\n1\tget\t/tile/4,7,2\n2\tget\t/tile/4,7,3\n",
+       {"/tile/4,7,1", "/tile/4,7,2", "/tile/4,7,3"}},
+      {"op,key\nget,cart|1\nget,cart|2\nget,cart|3\n", {"cart|1", "cart|2", "cart|3"}},
+      {"Time (ms)\tKey\n0\torder 1\n1\torder 2\n", {"order 1", "order 2"}},
+      {"op key\nget a;1\nget a;2\nget a;3\n", {"a;1", "a;2", "a;3"}},
+      {"key\nspare key\nblue key\norder 1\n", {"spare key", "blue key", "order 1"}},
+      {"Key size report\nop, key, size\nget, a|1|2, 30\nget, a|2|2, 30\n", {"a|1|2", "a|2|2"}},
+      {"Requests of 2024\nop;key\nget;a,1\nget;a,2\nget;a,3\n", {"a,1", "a,2", "a,3"}},
+      {"# op,key\nget,cart|1\nget,cart|2\n", {"cart|1", "cart|2"}},
+      {"# key,size\na 30\nb,1 40\nc 50\n", {"a", "b,1", "c"}},
+      {"key a,30\nkey b,40\n", {"key a", "key b"}}};
+  for (const auto& each : cases) {
+    CAPTURE(each.first);
+    const Trace trace = Trace::parse(each.first);
+    CHECK(trace.keys == each.second);
+    CHECK(trace.warnings.empty());
+  }
+}
+
+TEST_CASE("trace: cells beyond the header get a warning", "[sim]") {
+  const Trace trace = Trace::parse("op,key\nget,a,,\nget,b,1\n#not, a, request\nget,b,2\n");
+  CHECK(trace.keys == Keys{"a", "b"});
+  REQUIRE(trace.warnings.size() == 1);
+  CHECK_THAT(trace.warnings.front(), ContainsSubstring("more cells than its header: line 3 and 1 more"));
+}
+
 TEST_CASE("trace: a file that cannot be read names the line and the cause", "[sim]") {
   const std::vector<std::pair<std::string, std::string>> cases{
       {"# nothing\n", "no requests"},

@@ -111,6 +111,11 @@ class TraceParser {
       trace_.warnings.push_back("the trace's lines that start with # and are no requests are skipped: " +
                                 skipped_.lines());
     }
+    if (beyond_header_.count() != 0) {
+      trace_.warnings.push_back(
+          "the trace has lines with more cells than its header: " + beyond_header_.lines() +
+          "; name every column, and quote the keys that contain the separator");
+    }
     replace_stray_times();
     order_by_time();
     trace_.has_ops = has(op_column);
@@ -284,6 +289,7 @@ class TraceParser {
     } else {
       relative_times_.add(line_number_);
     }
+    if (!form_.header.empty() && fields.size() > form_.header.size()) beyond_header_.add(line_number_);
     trace_.has_sizes |= !cell(size_column).empty();
     fields_max_ = std::max(fields_max_, fields.size());
     trace_.requests.push_back(request);
@@ -374,7 +380,7 @@ class TraceParser {
   bool before_header_ = false;
   std::string at_sum_;        // Describes the last row so far, if it looks like a sum.
   bool is_sum_last_ = false;  // Not even a comment follows that row.
-  LineCount skipped_, unix_times_, relative_times_;
+  LineCount skipped_, beyond_header_, unix_times_, relative_times_;
   Layout layout_;
   Trace trace_;
   KeyNumbers key_numbers_{trace_.keys};

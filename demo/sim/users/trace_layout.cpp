@@ -82,25 +82,67 @@ bool has_default_order(const Fields& header) {
   return std::ranges::count_if(header, names_default_column) >= 2;
 }
 
-/// Returns the dialect of a header with several columns, which only a title of a few lines may precede. A row with a
-/// column "op" or with the key last has no number after its first field, so only its header reveals the dialect.
-std::optional<Dialect> dialect_of_header(std::span<const std::string_view> lines) {
-  for (std::size_t i = 0; i <= title_lines_max && i + 1 < lines.size(); ++i) {
-    for (const Dialect& dialect : dialects) {
-      const Fields fields = split_fields(lines[i], dialect);
-      if (fields.size() > 1 && is_header(fields, HeaderRule::lenient) &&
-          split_fields(lines[i + 1], dialect).size() > 1)
-        return dialect;
-    }
+/// Returns true for a line such as "#sorted by key". Only TraceForm::of_comments() may find a header in such a line.
+bool is_worded_comment(std::string_view line) {
+  line = text::trim(line);
+  return line.starts_with('#') && line.find(' ') != std::string_view::npos;
+}
+
+/// A line that is a header in one dialect.
+struct HeaderCandidate {
+  Dialect dialect;
+  std::ptrdiff_t known = 0, unknown = 0;  ///< Numbers of names.
+};
+
+/// Returns the dialect that makes line `at` a header with the fewest unknown names. The separator must occur below the
+/// line too, and no request may precede the line.
+std::optional<HeaderCandidate> header_at(std::span<const std::string_view> lines, std::size_t at) {
+  std::optional<HeaderCandidate> best;
+  if (is_worded_comment(lines[at])) return best;
+  for (const Dialect& dialect : dialects) {
+    const auto is_request = [&](std::string_view line) {
+      const Fields cells = split_fields(line, dialect);
+      return cells.size() > 1 && is_numeral(cells[1]);
+    };
+    const auto has_separator = [&](std::string_view line) {
+      return line.find_first_of(dialect.separators) != std::string_view::npos;
+    };
+    // The request "key a,30" would pass for a header if spaces separated its cells.
+    if (is_request(lines[at])) return std::nullopt;
+    const Fields names = split_fields(lines[at], dialect);
+    if (names.size() < 2 || !is_header(names, HeaderRule::lenient) ||
+        std::ranges::any_of(lines.first(at), is_request) ||
+        std::ranges::none_of(lines.subspan(at + 1), has_separator))
+      continue;
+    const std::ptrdiff_t known = std::ranges::count_if(names, find_column);
+    const std::ptrdiff_t unknown = std::ssize(names) - known;
+    if (!best || unknown < best->unknown) best = HeaderCandidate{dialect, known, unknown};
   }
-  return std::nullopt;
+  return best;
+}
+
+/// Returns the dialect of the header, which only a title of a few lines may precede. A title may mention columns too,
+/// so the line with the most known names counts.
+std::optional<Dialect> dialect_of_header(std::span<const std::string_view> lines) {
+  if (lines.empty()) return std::nullopt;
+  // The header "key" gets the first dialect, so that only a tab ends a key.
+  for (const Dialect& dialect : dialects) {
+    const Fields names = split_fields(lines[0], dialect);
+    if (names.size() == 1 && is_header(names, HeaderRule::lenient)) return dialect;
+  }
+  const auto rank = [](const HeaderCandidate& header) { return std::pair{header.known, -header.unknown}; };
+  std::optional<HeaderCandidate> best;
+  for (std::size_t i = 0; i <= title_lines_max && i < lines.size(); ++i) {
+    const std::optional<HeaderCandidate> header = header_at(lines, i);
+    if (header && (!best || rank(*header) > rank(*best))) best = header;
+  }
+  return best ? std::optional{best->dialect} : std::nullopt;
 }
 
 /// Picks the dialect that turns most of the lines into a key and numbers. Keys may themselves contain
 /// separators, so the presence of a character proves nothing. A file of keys alone is split at white space.
-Dialect detect_dialect(const std::vector<std::string_view>& lines, HeaderRule rule) {
+Dialect dialect_of_rows(const std::vector<std::string_view>& lines, HeaderRule rule) {
   Dialect best{" \t", true};
-  if (rule == HeaderRule::lenient) best = dialect_of_header(lines).value_or(best);
   std::size_t best_score = 0;
   for (const Dialect& dialect : dialects) {
     std::size_t fitting = 0, score = 0;
@@ -116,6 +158,14 @@ Dialect detect_dialect(const std::vector<std::string_view>& lines, HeaderRule ru
       best_score = score;
     }
   }
+  return best;
+}
+
+/// The header decides the dialect. The rows decide only in a file without a header.
+Dialect detect_dialect(const std::vector<std::string_view>& lines, HeaderRule rule) {
+  const std::optional<Dialect> of_header =
+      rule == HeaderRule::lenient ? dialect_of_header(lines) : std::nullopt;
+  Dialect best = of_header ? *of_header : dialect_of_rows(lines, rule);
   // Repeated tabs align columns if every line has the same number of values. Otherwise they stand for empty
   // cells.
   if (best.separators == "\t") {
@@ -158,6 +208,20 @@ bool names_columns_of(const Fields& words, bool is_spaced, const std::vector<Fie
   return 2 * std::ranges::count_if(rows, fits) > std::ssize(rows);
 } catch (const std::invalid_argument&) {
   return false;
+}
+
+/// Returns the dialects that the `lines` below a commented header may have, best first. People also list the columns
+/// of a CSV file with spaces, or the reverse, so the comment decides only with a separator that most lines have.
+std::vector<Dialect> dialects_below_comment(const Dialect& of_comment, const TraceForm& plain,
+                                            std::span<const std::string_view> lines) {
+  // Rows without numbers after their first field do not reveal their dialect.
+  std::vector<Dialect> candidates{std::begin(dialects), std::end(dialects)};
+  if (plain.has_columns) candidates.assign(1, plain.dialect);
+  const auto is_split = [&](std::string_view line) { return split_fields(line, of_comment).size() > 1; };
+  if (!of_comment.aligned && of_comment.separators != plain.dialect.separators &&
+      2 * std::ranges::count_if(lines, is_split) > std::ssize(lines))
+    candidates.insert(candidates.begin(), of_comment);
+  return candidates;
 }
 
 }  // namespace
@@ -256,15 +320,14 @@ std::optional<TraceForm> TraceForm::of_comments(const std::vector<std::string_vi
   if (comments.empty() || lines.empty()) return std::nullopt;
   const TraceForm plain = detect(lines, HeaderRule::lenient);
   if (!plain.header.empty()) return std::nullopt;
-  // Rows without numbers after their first field do not reveal their dialect.
-  for (const Dialect& dialect : plain.has_columns ? std::span<const Dialect>{&plain.dialect, 1} : dialects) {
-    TraceForm form{.dialect = dialect, .has_columns = true};
-    for (const std::string_view line : lines) form.rows.push_back(split_fields(line, dialect));
-    for (auto comment = comments.rbegin(); comment != comments.rend(); ++comment) {
-      form.comment = *comment;
-      for (const Dialect& of_comment : dialects) {
-        form.header = split_fields(text_of_comment(*comment), of_comment);
-        if (names_columns_of(form.header, of_comment.aligned, form.rows)) return form;
+  for (auto comment = comments.rbegin(); comment != comments.rend(); ++comment) {
+    for (const Dialect& of_comment : dialects) {
+      const Fields names = split_fields(text_of_comment(*comment), of_comment);
+      if (std::ranges::count_if(names, find_column) < 2) continue;
+      for (const Dialect& dialect : dialects_below_comment(of_comment, plain, lines)) {
+        TraceForm form{.dialect = dialect, .header = names, .comment = *comment, .has_columns = true};
+        for (const std::string_view line : lines) form.rows.push_back(split_fields(line, dialect));
+        if (names_columns_of(names, of_comment.aligned, form.rows)) return form;
       }
     }
   }
