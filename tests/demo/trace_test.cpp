@@ -119,6 +119,8 @@ TEST_CASE("trace: a file that cannot be read names the line and the cause", "[si
       {"time,key\n2027-01-04T09:00:00Z,a\n", "line 2: \"2027-01-04T09:00:00Z\" is a date"},
       {"key,t_ms\na,0\nb,#DIV/0!\n", "line 3: \"#DIV/0!\" is not a valid duration"},
       {"key,op\na,get\n,get\n", "line 3: the key is empty"},
+      {"time key\na 30\nb 40\n", "line 2: \"a\" is not a valid duration"},
+      {"time region\na 30\n", "line 1: no column has the keys"},
       {"a 30 60 1700000000\n", "Unix seconds"},
       {"{\"key\":\"a\"}\n", "JSON"},
       {"a\0 \0"s, "zero bytes"},
@@ -212,9 +214,7 @@ TEST_CASE("trace: a flaw that leaves the requests clear costs only one warning",
       {"key size ttl t_ms op OP\na 30 60 0 set set\nb 40 0 15 get get\na 30 60 20 get get\n",
        "mean the same"},
       {"op,size,ttl,t_ms\na,30,60,0\nb,40,0,15\na,30,60,20\n", "read as key"},
-      {"a,30,60,0\n#N/A,#N/A,#N/A,#N/A\nb,40,0,15\n#REF!,x\na,30,60,20\n", "skipped: line 2 and 1 more"},
-      {"#sorted by time and region\n" + clean, "without a header"},
-      {"#one line for each key\n" + clean, "without a header"}};
+      {"a,30,60,0\n#N/A,#N/A,#N/A,#N/A\nb,40,0,15\n#REF!,x\na,30,60,20\n", "skipped: line 2 and 1 more"}};
   for (const auto& each : cases) {
     CAPTURE(each.first);
     const Trace trace = Trace::parse(each.first);
@@ -224,6 +224,18 @@ TEST_CASE("trace: a flaw that leaves the requests clear costs only one warning",
     CHECK(trace.regions.empty());
     REQUIRE(trace.warnings.size() == 1);
     CHECK_THAT(trace.warnings.front(), ContainsSubstring(each.second));
+  }
+}
+
+TEST_CASE("trace: a comment that mentions columns is not a header", "[sim]") {
+  for (const std::string comment :
+       {"#sorted by time and region\n", "#one line for each key\n", "#by time, region, key\n"}) {
+    for (const std::string& rows : {clean, "a,30,60,0\nb,40,0,15\na,30,60,20\n"s}) {
+      CAPTURE(comment, rows);
+      const Trace trace = Trace::parse(comment + rows);
+      CHECK(trace.requests == clean_requests);
+      CHECK(trace.warnings.empty());
+    }
   }
 }
 

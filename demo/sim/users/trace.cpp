@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <unordered_set>
@@ -84,8 +83,6 @@ class LineCount {
 
 class TraceParser {
  public:
-  explicit TraceParser(HeaderRule rule) : rule_{rule} {}
-
   /// Takes whole lines. The first block decides how the file is read.
   void read(std::string_view block) {
     if (block.find('\0') != std::string_view::npos)
@@ -128,9 +125,6 @@ class TraceParser {
     return std::move(trace_);
   }
 
-  [[nodiscard]] const TraceForm& form() const { return form_; }
-  [[nodiscard]] bool has_time_first() const { return layout_.field[time_column] == 0; }
-
  private:
   [[nodiscard]] bool has(Column column) const { return layout_.field[column] != Layout::absent; }
   [[nodiscard]] std::string at_line(const std::string& problem) const {
@@ -152,9 +146,8 @@ class TraceParser {
       if (sample.size() < sample_lines) sample.push_back(line);
       if (!is_leading_comment && below_comments.size() < sample_lines) below_comments.push_back(line);
     }
-    const std::optional<TraceForm> commented =
-        rule_ == HeaderRule::lenient ? TraceForm::of_comments(comments, below_comments) : std::nullopt;
-    form_ = commented ? *commented : TraceForm::detect(sample, rule_);
+    const std::optional<TraceForm> commented = TraceForm::of_comments(comments, below_comments);
+    form_ = commented ? *commented : TraceForm::detect(sample);
     before_header_ = !commented && !form_.header.empty();
     if (!before_header_) choose_layout();
   }
@@ -372,7 +365,6 @@ class TraceParser {
     trace_.timed = requests.back().at.count() > 0;
   }
 
-  const HeaderRule rule_;
   std::string first_block_;  // `first_lines_` and `form_` point into it.
   std::vector<std::string_view> first_lines_;
   TraceForm form_;
@@ -386,53 +378,11 @@ class TraceParser {
   KeyNumbers key_numbers_{trace_.keys};
 };
 
-/// Parses a trace by the lenient rule for headers, or by the strict rule if the first block fails otherwise.
-class TraceReader {
- public:
-  void read(std::string_view block) {
-    if (parser_) return parser_->read(block);
-    parser_ = std::make_unique<TraceParser>(HeaderRule::lenient);
-    try {
-      parser_->read(block);
-    } catch (const std::runtime_error& error) {
-      if (!read_strictly(block, error.what())) throw;
-    }
-  }
-
-  Trace finish() {
-    Trace trace = parser_->finish();
-    if (!warning_.empty()) trace.warnings.push_back(warning_);
-    return trace;
-  }
-
- private:
-  bool read_strictly(std::string_view block, const std::string& problem) try {
-    // Without its commented header, such a file would have its times for keys.
-    if (const TraceForm& form = parser_->form(); !form.comment.empty() && parser_->has_time_first())
-      return false;
-    auto strict = std::make_unique<TraceParser>(HeaderRule::strict);
-    strict->read(block);
-    // Whole lines would become keys, which would hide an error in a real table.
-    if (parser_->form().is_header_certain() && strict->form().header.empty() && !strict->form().has_columns)
-      return false;
-    warning_ = std::string{"the trace is read "} +
-               (strict->form().header.empty() ? "without a header" : "with other columns") +
-               ", because it does not fit the line that seemed to name its columns: " + problem;
-    parser_ = std::move(strict);
-    return true;
-  } catch (const std::runtime_error&) {
-    return false;
-  }
-
-  std::unique_ptr<TraceParser> parser_;
-  std::string warning_;
-};
-
 Trace read_trace(auto& source, const std::string& name) {
   try {
-    TraceReader reader;
-    read_blocks(source, [&reader](std::string_view block) { reader.read(block); });
-    return reader.finish();
+    TraceParser parser;
+    read_blocks(source, [&parser](std::string_view block) { parser.read(block); });
+    return parser.finish();
   } catch (const std::runtime_error& error) {
     throw std::runtime_error("cannot read " + name + ": " + error.what());
   }
@@ -451,9 +401,9 @@ Trace Trace::read(const std::filesystem::path& file) { return read_trace(file, f
 Trace Trace::read(std::istream& in, const std::string& name) { return read_trace(in, name); }
 
 Trace Trace::parse(std::string_view content) {
-  TraceReader reader;
-  reader.read(content);
-  return reader.finish();
+  TraceParser parser;
+  parser.read(content);
+  return parser.finish();
 }
 
 }  // namespace geolru::sim

@@ -54,22 +54,25 @@ bool names_default_column(std::string_view field) {
   return name != nullptr && name->column < default_columns;
 }
 
-bool is_header(const Fields& fields, HeaderRule rule) {
+/// Returns true for a row without numbers that has two known names, or the name "key".
+bool is_header(const Fields& fields) {
   const auto is_key = [](std::string_view field) { return text::lower(field) == "key"; };
   if (has_numerals(fields)) return false;
-  if (rule == HeaderRule::strict)
-    return fields.size() == 1 ? is_key(fields[0]) : std::ranges::count_if(fields, names_default_column) >= 2;
   return std::ranges::count_if(fields, find_column) >= 2 ||
          (std::ranges::any_of(fields, is_key) && !is_numeral(fields[0]));
 }
 
+/// Returns true for a row without numbers that names two of the first four columns, which a title rarely does.
+bool names_default_columns(const Fields& fields) {
+  return !has_numerals(fields) && std::ranges::count_if(fields, names_default_column) >= 2;
+}
+
 /// Returns true if the first row is only a title, such as "Requests by key", above the real header.
 bool begins_with_title(std::span<const Fields> rows) {
-  if (is_header(rows[0], HeaderRule::strict)) return false;
+  if (rows[0].size() == 1 || names_default_columns(rows[0])) return false;
   const auto is_number = [](std::string_view cell) { return cell.find_first_of("0123456789") == 0; };
   for (std::size_t i = 1; i <= title_lines_max && i + 1 < rows.size() && !has_numerals(rows[i]); ++i) {
-    if (rows[i].size() > 1 && is_header(rows[i], HeaderRule::strict))
-      return std::ranges::any_of(rows[i + 1], is_number);
+    if (names_default_columns(rows[i])) return std::ranges::any_of(rows[i + 1], is_number);
   }
   return false;
 }
@@ -110,8 +113,7 @@ std::optional<HeaderCandidate> header_at(std::span<const std::string_view> lines
     // The request "key a,30" would pass for a header if spaces separated its cells.
     if (is_request(lines[at])) return std::nullopt;
     const Fields names = split_fields(lines[at], dialect);
-    if (names.size() < 2 || !is_header(names, HeaderRule::lenient) ||
-        std::ranges::any_of(lines.first(at), is_request) ||
+    if (names.size() < 2 || !is_header(names) || std::ranges::any_of(lines.first(at), is_request) ||
         std::ranges::none_of(lines.subspan(at + 1), has_separator))
       continue;
     const std::ptrdiff_t known = std::ranges::count_if(names, find_column);
@@ -128,7 +130,7 @@ std::optional<Dialect> dialect_of_header(std::span<const std::string_view> lines
   // The header "key" gets the first dialect, so that only a tab ends a key.
   for (const Dialect& dialect : dialects) {
     const Fields names = split_fields(lines[0], dialect);
-    if (names.size() == 1 && is_header(names, HeaderRule::lenient)) return dialect;
+    if (names.size() == 1 && is_header(names)) return dialect;
   }
   const auto rank = [](const HeaderCandidate& header) { return std::pair{header.known, -header.unknown}; };
   std::optional<HeaderCandidate> best;
@@ -141,15 +143,14 @@ std::optional<Dialect> dialect_of_header(std::span<const std::string_view> lines
 
 /// Picks the dialect that turns most of the lines into a key and numbers. Keys may themselves contain
 /// separators, so the presence of a character proves nothing. A file of keys alone is split at white space.
-Dialect dialect_of_rows(const std::vector<std::string_view>& lines, HeaderRule rule) {
+Dialect dialect_of_rows(const std::vector<std::string_view>& lines) {
   Dialect best{" \t", true};
   std::size_t best_score = 0;
   for (const Dialect& dialect : dialects) {
     std::size_t fitting = 0, score = 0;
     for (const std::string_view line : lines) {
       const Fields fields = split_fields(line, dialect);
-      if (fields.size() == 1 || !(fields.empty() || has_numerals(fields) || is_header(fields, rule)))
-        continue;
+      if (fields.size() == 1 || !(fields.empty() || has_numerals(fields) || is_header(fields))) continue;
       ++fitting;
       score += fields.empty() || fields[1].empty() || is_numeral(fields[1]) ? 2 : 1;
     }
@@ -162,10 +163,9 @@ Dialect dialect_of_rows(const std::vector<std::string_view>& lines, HeaderRule r
 }
 
 /// The header decides the dialect. The rows decide only in a file without a header.
-Dialect detect_dialect(const std::vector<std::string_view>& lines, HeaderRule rule) {
-  const std::optional<Dialect> of_header =
-      rule == HeaderRule::lenient ? dialect_of_header(lines) : std::nullopt;
-  Dialect best = of_header ? *of_header : dialect_of_rows(lines, rule);
+Dialect detect_dialect(const std::vector<std::string_view>& lines) {
+  const std::optional<Dialect> of_header = dialect_of_header(lines);
+  Dialect best = of_header ? *of_header : dialect_of_rows(lines);
   // Repeated tabs align columns if every line has the same number of values. Otherwise they stand for empty
   // cells.
   if (best.separators == "\t") {
@@ -297,18 +297,19 @@ Layout Layout::of_header(const Fields& header, const std::vector<Fields>& rows) 
   return layout;
 }
 
-TraceForm TraceForm::detect(const std::vector<std::string_view>& lines, HeaderRule rule) {
-  TraceForm form{.dialect = detect_dialect(lines, rule)};
+TraceForm TraceForm::detect(const std::vector<std::string_view>& lines) {
+  TraceForm form{.dialect = detect_dialect(lines)};
   for (const std::string_view line : lines) form.rows.push_back(split_fields(line, form.dialect));
   form.has_columns = std::ranges::any_of(form.rows, has_numerals);
   // Only a title can precede the header, and a title has no numbers in columns of their own.
   for (auto row = form.rows.begin(); row != form.rows.end(); ++row) {
     if (row->size() > 1 && is_numeral((*row)[1])) break;
-    if (!is_header(*row, rule) || (row->size() == 1 && row != form.rows.begin())) continue;
+    if (!is_header(*row) || (row->size() == 1 && row != form.rows.begin())) continue;
+    if (is_worded_comment(lines[row - form.rows.begin()])) continue;
     const bool is_closing_comment = row + 1 == form.rows.end() && row->front().starts_with('#');
     if (is_closing_comment || begins_with_title({row, form.rows.end()})) continue;
     form.header = *row;
-    form.has_columns |= rule == HeaderRule::lenient && row->size() > 1;
+    form.has_columns |= row->size() > 1;
     form.rows.erase(form.rows.begin(), row + 1);
     break;
   }
@@ -318,7 +319,7 @@ TraceForm TraceForm::detect(const std::vector<std::string_view>& lines, HeaderRu
 std::optional<TraceForm> TraceForm::of_comments(const std::vector<std::string_view>& comments,
                                                 const std::vector<std::string_view>& lines) {
   if (comments.empty() || lines.empty()) return std::nullopt;
-  const TraceForm plain = detect(lines, HeaderRule::lenient);
+  const TraceForm plain = detect(lines);
   if (!plain.header.empty()) return std::nullopt;
   for (auto comment = comments.rbegin(); comment != comments.rend(); ++comment) {
     for (const Dialect& of_comment : dialects) {
@@ -332,10 +333,6 @@ std::optional<TraceForm> TraceForm::of_comments(const std::vector<std::string_vi
     }
   }
   return std::nullopt;
-}
-
-bool TraceForm::is_header_certain() const {
-  return std::ranges::count_if(header, find_column) >= 2 && !header[0].starts_with('#');
 }
 
 }  // namespace geolru::sim

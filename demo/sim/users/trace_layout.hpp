@@ -56,22 +56,13 @@ struct Layout {
   std::vector<std::string> warnings;  ///< What has become of the columns that are not read as named.
 };
 
-/// What makes a row without numbers a header. Titles, comments and keys may pass for a header by the lenient rule.
-enum class HeaderRule : std::uint8_t {
-  lenient,  ///< Two known names, or the name "key".
-  strict,   ///< Two names of the first four columns, or nothing but "key".
-};
-
 struct TraceForm {
   /// `lines` are the first lines of the file, without remarks.
-  [[nodiscard]] static TraceForm detect(const std::vector<std::string_view>& lines, HeaderRule rule);
+  [[nodiscard]] static TraceForm detect(const std::vector<std::string_view>& lines);
 
   /// Returns the form that one of the `comments` above the `lines` gives them, if it names their columns.
   [[nodiscard]] static std::optional<TraceForm> of_comments(const std::vector<std::string_view>& comments,
                                                             const std::vector<std::string_view>& lines);
-
-  /// Returns true if the header has two known names, and does not look like a comment.
-  [[nodiscard]] bool is_header_certain() const;
 
   Dialect dialect;
   Fields header;             ///< Empty if the file has none.
