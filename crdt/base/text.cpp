@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdint>
+#include <stdexcept>
 
 #include "crdt/base/hexadecimal.hpp"
 
@@ -22,31 +22,6 @@ std::string_view trim_front(std::string_view text) {
 }
 
 char lower_letter(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
-void append_utf8(std::string& text, std::uint32_t character) {
-  constexpr std::array<std::uint32_t, 4> lead{0x00, 0xc0, 0xe0, 0xf0};
-  const unsigned following = character < 0x80 ? 0 : character < 0x800 ? 1 : character < 0x10000 ? 2 : 3;
-  text += static_cast<char>(lead[following] | character >> (6 * following));
-  for (unsigned i = following; i-- > 0;) text += static_cast<char>(0x80 | (character >> (6 * i) & 0x3f));
-}
-
-std::string from_utf16(std::string_view bytes, bool big_endian) {
-  const auto unit = [&](std::size_t at) {
-    const std::uint32_t first = static_cast<unsigned char>(bytes[at]);
-    const std::uint32_t second = static_cast<unsigned char>(bytes[at + 1]);
-    return big_endian ? first << 8 | second : second << 8 | first;
-  };
-  std::string text;
-  for (std::size_t at = 0; at + 1 < bytes.size(); at += 2) {
-    std::uint32_t character = unit(at);
-    if ((character & 0xfc00) == 0xd800 && at + 3 < bytes.size() && (unit(at + 2) & 0xfc00) == 0xdc00) {
-      at += 2;
-      character = 0x10000 + ((character & 0x3ff) << 10 | (unit(at) & 0x3ff));
-    }
-    append_utf8(text, character);
-  }
-  return text;
-}
 
 }  // namespace
 
@@ -91,11 +66,12 @@ std::string_view take_line(std::string_view& text) {
   return line;
 }
 
-std::string decode_file(std::string bytes) {
-  if (bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff"))
-    return from_utf16(std::string_view{bytes}.substr(2), bytes.front() == '\xfe');
-  if (bytes.starts_with(utf8_mark)) bytes.erase(0, utf8_mark.size());
-  return bytes;
+std::string_view utf8_content(std::string_view bytes) {
+  // Without a mark, UTF-16 shows by the zero byte in its first character, if that character is ASCII.
+  const std::string_view start = bytes.substr(0, 2);
+  if (start == "\xff\xfe" || start == "\xfe\xff" || start.find('\0') != std::string_view::npos)
+    throw std::runtime_error("it is UTF-16; save it as UTF-8");
+  return bytes.substr(bytes.starts_with(utf8_mark) ? utf8_mark.size() : 0);
 }
 
 std::string quote(std::string_view text) {

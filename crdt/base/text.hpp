@@ -25,9 +25,9 @@ namespace geolru::text {
 /// Removes the first line from `text` and returns it without its line end, which is LF, CRLF or CR.
 std::string_view take_line(std::string_view& text);
 
-/// Returns the content of a text file without its byte-order mark. UTF-16 with a mark, which Windows
-/// PowerShell writes, is converted to UTF-8. Any other content stays as it is.
-[[nodiscard]] std::string decode_file(std::string bytes);
+/// Returns the content of a text file without its byte-order mark. Throws std::runtime_error for UTF-16, which
+/// Windows PowerShell writes. The message does not name the file.
+[[nodiscard]] std::string_view utf8_content(std::string_view bytes);
 
 /// Quotes input for an error message: control characters are escaped, and long input is cut short.
 [[nodiscard]] std::string quote(std::string_view text);

@@ -58,8 +58,7 @@ class ConfigFile {
     std::ostringstream content;
     content << file.rdbuf();
     std::string text = content.str();
-    if (text.find('\0') != std::string::npos)
-      throw std::invalid_argument{path_ + " is UTF-16 or binary; save it as UTF-8, which TOML requires"};
+    check_encoding(path_, text);
     return text;
   }
 

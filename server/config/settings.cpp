@@ -187,12 +187,12 @@ std::string read_password(const std::string& setting, const std::string& path, b
   std::ifstream file{path};
   std::string line;
   std::getline(file, line);
+  check_encoding(setting + ": " + in_quotes(path), line);
   constexpr Text byte_order_mark = "\xef\xbb\xbf";
   const Text password = trimmed(Text{line}.substr(line.starts_with(byte_order_mark) ? 3 : 0));
   const bool is_blank = may_be_empty && !file.bad() && (file >> std::ws).eof();
-  if ((password.empty() && !is_blank) || password.find('\0') != Text::npos)
-    throw std::invalid_argument{setting + ": the first line of " + in_quotes(path) +
-                                " must be the password, in UTF-8"};
+  if (password.empty() && !is_blank)
+    throw std::invalid_argument{setting + ": the first line of " + in_quotes(path) + " must be the password"};
   return std::string{password};
 }
 
@@ -267,6 +267,11 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
   } catch (const std::invalid_argument& problem) {
     throw std::invalid_argument{std::string{name} + ": " + problem.what()};
   }
+}
+
+void check_encoding(const std::string& file, std::string_view text) {
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") || text.find('\0') != Text::npos)
+    throw std::invalid_argument{file + " is UTF-16 or binary; save it as UTF-8"};
 }
 
 void read_password_files(Settings& settings, bool skips_pipes) {

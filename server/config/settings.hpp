@@ -75,6 +75,9 @@ struct SettingInfo {
 /// which names the setting, if it is unknown or a value cannot be parsed.
 void assign(Settings& settings, std::string_view name, std::span<const std::string> values);
 
+/// Throws std::invalid_argument if `text`, with which a file begins, is UTF-16 or binary. `file` names it in the error.
+void check_encoding(const std::string& file, std::string_view text);
+
 /// Reads `password_file`, and then `other_password_file`. Throws std::invalid_argument at the first unusable
 /// file, whose password stays. `skips_pipes` leaves out pipes and devices, where a second read could block.
 void read_password_files(Settings& settings, bool skips_pipes = false);

@@ -36,13 +36,10 @@ Trace read_content(const std::string& content) { return Trace::read(TextFile{con
 }  // namespace
 
 TEST_CASE("trace: every ordinary form gives the requests of the clean file", "[sim]") {
-  std::string utf16 = "\xfe\xff";
-  for (const char c : clean) utf16 += {'\0', c};
   const std::vector<std::string> forms{
       clean,
       clean_gzip,
       clean_zstd,
-      utf16,
       "a\t30\t60\t0\nb\t40\t\t15\na\t30\t60\t20",
       "a\t\t30\t60\t0\nb\t40\t0\t\t15\na\t\t30\t60\t20",
       "a,30,60,0\r\nb,40,,15\r\n,,,\r\na,30,60,20,\r\n",
@@ -123,7 +120,11 @@ TEST_CASE("trace: a file that cannot be read names the line and the cause", "[si
       {"time region\na 30\n", "line 1: no column has the keys"},
       {"a 30 60 1700000000\n", "Unix seconds"},
       {"{\"key\":\"a\"}\n", "JSON"},
-      {"a\0 \0"s, "zero bytes"},
+      {"a 1\n\0"s, "zero bytes"},
+      {"\xff\xfe\x2d\x4e", "it is UTF-16; save it as UTF-8"},
+      {"\xfe\xff\0k\0\n"s, "it is UTF-16; save it as UTF-8"},
+      {"k\0\n\0"s, "it is UTF-16; save it as UTF-8"},
+      {"\0k\0\n"s, "it is UTF-16; save it as UTF-8"},
       {"\3757zXZ", "xz format"},
       {clean_gzip.substr(0, 20), "ends too early"},
       {clean_gzip + "rubbish", "damaged"},

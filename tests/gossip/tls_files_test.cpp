@@ -175,22 +175,25 @@ TEST_CASE("tls files: a refusal names what is wrong with the file", "[tls]") {
   CHECK(refusal_of(security) == "geolru: Options::tls.key must be the path of a PEM file, not its contents");
 }
 
-TEST_CASE("tls files: indentation, Windows line ends, a byte-order mark and UTF-16 do not matter", "[tls]") {
+TEST_CASE("tls files: indentation, Windows line ends and a byte-order mark do not matter", "[tls]") {
   const Identity self{"self", nullptr, true};
-  const auto resaved = [](const std::string& pem, std::string text, const std::string& line_end, bool wide) {
-    for (const char c : pem) {
-      for (const char out : c == '\n' ? line_end : std::string{c})
-        text += wide ? std::string{out, '\0'} : std::string{out};
-    }
+  const auto resaved = [](const std::string& pem, std::string text, const std::string& line_end) {
+    for (const char c : pem) text += c == '\n' ? line_end : std::string{c};
     return text;
   };
-  const std::vector<std::tuple<std::string, std::string, bool>> forms{{"    ", " \n    ", false},
-                                                                      {"\xef\xbb\xbf", "\r\n", false},
-                                                                      {"", "\r", false},
-                                                                      {"\xff\xfe", "\r\n", true}};
-  for (const auto& [start, line_end, wide] : forms) {
-    const std::string certificate = resaved(self.pem(), start, line_end, wide);
-    const Folder files{certificate, resaved(self.key_pem(), start, line_end, wide), certificate};
+  const std::vector<std::pair<std::string, std::string>> forms{
+      {"    ", " \n    "}, {"\xef\xbb\xbf", "\r\n"}, {"", "\r"}};
+  for (const auto& [start, line_end] : forms) {
+    const std::string certificate = resaved(self.pem(), start, line_end);
+    const Folder files{certificate, resaved(self.key_pem(), start, line_end), certificate};
     CHECK(refusal_of(files.security()) == "accepted");
   }
+}
+
+TEST_CASE("tls files: the refusal of UTF-16 names the encoding", "[tls]") {
+  const Identity self{"self", nullptr, true};
+  std::string key = "\xff\xfe";
+  for (const char c : self.key_pem()) key += {c, '\0'};
+  const Folder files{self.pem(), key, self.pem()};
+  check_refusal(refusal_of(files.security()), "it is UTF-16; save it as UTF-8");
 }

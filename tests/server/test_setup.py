@@ -154,6 +154,14 @@ def test_a_draining_server_survives_sighup_and_leaves_the_socket_to_its_successo
     assert new.connect(address=path)("PING") == "PONG"
 
 
+@pytest.mark.parametrize("text", ["\ufeffsesame\n", "sesame\n", "\ufeff\u829d\u9ebb\n", "\ufeff"], ids=ascii)
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
+def test_a_password_file_in_utf_16_is_refused(world, text, encoding):
+    (world.folder / "password").write_bytes(text.encode(encoding))
+    status, output = world.check("--password-file", world.folder / "password")
+    assert status == 2 and "is UTF-16 or binary; save it as UTF-8" in output, output
+
+
 def test_a_password_guards_every_command(world):
     (world.folder / "password").write_bytes(b"\xef\xbb\xbfopen sesame\r\n")
     server = world.start("--password-file", world.folder / "password")

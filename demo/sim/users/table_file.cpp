@@ -36,22 +36,20 @@ void read_blocks(const std::filesystem::path& file, const PieceSink& take) {
 void read_blocks(std::istream& in, const PieceSink& take) {
   std::string pending;
   bool is_first = true;
-  const auto pass_on = [&](std::string block) {
-    take(std::exchange(is_first, false) ? text::decode_file(std::move(block)) : std::move(block));
+  const auto pass_on = [&](std::string_view block) {
+    take(std::exchange(is_first, false) ? text::utf8_content(block) : block);
   };
   decompress(in, [&](std::string_view piece) {
     pending += piece;
-    // UTF-16 is converted as a whole.
-    const bool is_utf16 = is_first && (pending.starts_with("\xff\xfe") || pending.starts_with("\xfe\xff"));
-    if (pending.size() < text_block_bytes || is_utf16) return;
+    if (pending.size() < text_block_bytes) return;
     // A CR in the last byte may be the first half of a line end.
     std::size_t end = pending.rfind('\n');
     if (end == pending.npos) end = pending.rfind('\r', pending.size() - 2);
     if (end == pending.npos) return;
-    pass_on(pending.substr(0, end + 1));
+    pass_on(std::string_view{pending}.substr(0, end + 1));
     pending.erase(0, end + 1);
   });
-  pass_on(std::move(pending));
+  pass_on(pending);
 }
 
 Fields split_fields(std::string_view line, const Dialect& dialect) {

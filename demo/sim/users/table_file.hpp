@@ -12,7 +12,7 @@ namespace geolru::sim {
 
 inline constexpr std::size_t text_block_bytes = std::size_t{1} << 20;
 
-/// Passes the text of a file to `take` as UTF-8, in blocks of whole lines. Each block but the last has about
+/// Passes the text of a UTF-8 file to `take`, in blocks of whole lines. Each block but the last has about
 /// `text_block_bytes`. The file may be compressed. Throws std::runtime_error, which does not name the file.
 void read_blocks(const std::filesystem::path& file, const PieceSink& take);
 void read_blocks(std::istream& in, const PieceSink& take);

@@ -86,7 +86,7 @@ class TraceParser {
   /// Takes whole lines. The first block decides how the file is read.
   void read(std::string_view block) {
     if (block.find('\0') != std::string_view::npos)
-      throw std::runtime_error("it has zero bytes, so it is binary or UTF-16; save it as UTF-8 text");
+      throw std::runtime_error("it has zero bytes, so it is binary; save it as UTF-8 text");
     if (line_number_ == 0) detect_form(block);
     while (!block.empty()) {
       ++line_number_;

@@ -47,11 +47,15 @@ WipedText TextFile::read() const {
     raw.text.resize(size + std::fread(raw.text.data() + size, 1, chunk, file.get()));
     if (std::ferror(file.get()) != 0) refuse(unreadable());
   }
-  const WipedText decoded{text::decode_file(std::move(raw.text))};
+  std::string_view rest;
+  try {
+    rest = text::utf8_content(raw.text);
+  } catch (const std::runtime_error& error) {
+    refuse(std::string{"cannot be read: "} + error.what());
+  }
   std::string lines;
-  lines.reserve(decoded.text.size() + 1);
-  for (std::string_view rest = decoded.text; !rest.empty();)
-    lines.append(text::trim(text::take_line(rest))).push_back('\n');
+  lines.reserve(rest.size() + 1);
+  while (!rest.empty()) lines.append(text::trim(text::take_line(rest))).push_back('\n');
   return WipedText{std::move(lines)};
 }
 
