@@ -171,7 +171,8 @@ void FetchSourceSelector::forget(const Link& gone) {
   if (!gone.is_established() || gone.is_near()) return;
   replaced_by_ = std::max(replaced_by_, suspect_at(PeerSilence::suspect_at(gone)));
   // A new link takes up to three round trips, with TLS.
-  relinked_by_ = std::max(relinked_by_, PeerSilence::reaches_at(gone, 6 * distance_of(gone)));
+  const Ms wait = std::max(6 * distance_of(gone), answer_time(gone));
+  relinked_by_ = std::max(relinked_by_, PeerSilence::reaches_at(gone, wait));
 }
 
 Link* FetchSourceSelector::usable(Now now, LinkId source, crdt::Version version) {

@@ -241,11 +241,17 @@ struct DistantStranger {
     wires.run(1s);
     wires.set(caller, "k", "41");
     DistantHolder::drop_values(caller);
+    link();
+    wires.act(caller, [&](Engine& engine, Now at) { REQUIRE_FALSE(engine.decide(at, increment_of("k"))); });
+  }
+
+  void link() {
     far = &wires.stranger(caller);
     Hello hello = hello_of(wires, caller);
     hello.region = "far";
+    hello.member_stamp = Hlc::at(wires.wall(caller));
+    hello.lifetime = 300s;
     wires.say(*far, hello);
-    wires.act(caller, [&](Engine& engine, Now at) { REQUIRE_FALSE(engine.decide(at, increment_of("k"))); });
   }
 
   Wires wires;
@@ -257,6 +263,23 @@ struct DistantStranger {
 TEST_CASE_METHOD(DistantStranger,
                  "distant holder: an atomic call outwaits a link whose round trip is unknown") {
   wires.run(400ms);
+  wires.say(*far, Fetched{.missing = {caller.store->hash("k")}});
+  wires.run(10ms);
+  REQUIRE(caller.decisions.size() == 1);
+  CHECK(caller.decisions.front().outcome == Outcome::written);
+}
+
+// Seed 3.
+TEST_CASE_METHOD(DistantStranger, "distant holder: an atomic call outwaits the loss of such a link") {
+  wires.run(290ms);
+  wires.say(*far, Digest{.begins = 1});
+  const Stamps watermarks{{hello_of(wires, caller).origin, Hlc::at(wires.wall(caller))}};
+  wires.say(*far, Heartbeat{.stream = 1, .complete = true, .watermarks = watermarks});
+  wires.act(caller, [&](Engine& engine, Now at) { engine.disconnected(at, far->link, "reset"); });
+  wires.run(100ms);
+  REQUIRE(caller.decisions.empty());
+  link();
+  wires.run(200ms);
   wires.say(*far, Fetched{.missing = {caller.store->hash("k")}});
   wires.run(10ms);
   REQUIRE(caller.decisions.size() == 1);
