@@ -76,8 +76,7 @@ PyObject* decode_string(std::string_view document) {
   std::size_t size = is_short ? tag & 0x1fU : 0;
   for (const char byte : document.substr(1, width)) size = size << 8 | static_cast<unsigned char>(byte);
   const std::string_view body = document.substr(1 + width);
-  // A needlessly wide length is a mark; see `Msgpack.is_marked`.
-  if (body.size() != size || (width == 4 && size <= 0xffff)) return nullptr;
+  if (body.size() != size) return nullptr;
   PyObject* const decoded = is_binary ? PyBytes_FromStringAndSize(body.data(), std::ssize(body))
                                       : PyUnicode_DecodeUTF8(body.data(), std::ssize(body), nullptr);
   if (decoded == nullptr) PyErr_Clear();
