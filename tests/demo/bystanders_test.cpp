@@ -138,11 +138,9 @@ TEST_CASE_METHOD(Watched, "bystanders: an erase is an excuse only if a user has 
   }
 }
 
-TEST_CASE("bystanders: the sets of cut-off followers remove later ones only on members of protocol 8",
-          "[sim]") {
+TEST_CASE("bystanders: the sets of cut-off followers remove no later ones", "[sim]") {
   sim::Faults faults = fleet_with_bystanders();
   faults.isolations = 20;
-  faults.protocol_8 = GENERATE(0U, 2U);
   sim::Cluster cluster{faults};
   cluster.run_for(30s);
   cluster.heal();
@@ -150,7 +148,6 @@ TEST_CASE("bystanders: the sets of cut-off followers remove later ones only on m
   cluster.bystanders().check_end();
   CHECK(cluster.follower_writes().repetitions() > 0);
   CHECK(cluster.bystanders().counts()[Bystanders::survived] >= faults.bystanders);
-  CHECK((cluster.bystanders().counts()[Bystanders::older_protocol] != 0) == (faults.protocol_8 != 0));
 }
 
 TEST_CASE("repetitions: a listed write that the next member lacks is noticed", "[sim]") {

@@ -40,7 +40,6 @@ const char* Bystanders::name(std::size_t fate) {
       "bystanders excused: a dropped snapshot",
       "bystanders excused: a follower's delayed erase",
       "bystanders excused: a follower's delayed set as a stub",
-      "bystanders excused: a member of protocol 8",
       "bystanders excused: a wrong clock"};
   return names.at(fate);
 }
@@ -152,10 +151,8 @@ std::optional<Bystanders::Fate> Bystanders::fate_by(const FollowerWrites::Call& 
   const bool is_repetition = followers_.forwarded()->is_repetition;
   if (call.is_unanswered() && (is_repetition ? call.is_erase : call.write.deleted))
     return is_repetition || call.returned != Us::max() ? delayed_erase : erased;
-  if (record.deleted) {
-    if (world_.spec(record.made_by).protocol == 8) return older_protocol;
+  if (record.deleted)
     return followers_.may_be_too_far_ahead(call) ? std::optional{wrong_clock} : std::nullopt;
-  }
   if (call.answer) return std::nullopt;
   if (set.made_at - faults_.max_drift <= call.returned)
     return followers_.is_stub(record.stamp) ? delayed_stub : replaced;
@@ -363,8 +360,7 @@ void Bystanders::check_end() {
   for (NodeId node = 0; node < world_.size() && !watches_.empty(); ++node) look(node);
   end_if([&](const Watch& watch) {
     const bool is_served = std::ranges::any_of(watch.holders, [](const auto& each) { return !each.second; });
-    if (!is_served && watch.was_held && !has_run_vanished_ && world_.total_stats().lives_from_nothing == 0 &&
-        faults_.protocol_5 == 0)
+    if (!is_served && watch.was_held && !has_run_vanished_ && world_.total_stats().lives_from_nothing == 0)
       checker_.fail("Bystander: a snapshot stays unconfirmed", watch.holders.begin()->first,
                     bystander_name(watch.set) + " is withheld, although all members are back");
     return end(is_served ? survived : watch.was_held ? snapshot_lost : untouched);

@@ -33,11 +33,10 @@ class Bystanders final : public RuleChecker {
     crashed,    ///< The last holder has stopped without a snapshot.
     uncopied,   ///< The last holder was new, and has dropped it in a resync after its source had stopped.
     resynced,   ///< The last holder has dropped it in a resync, and a reserve has been full since the set.
-    snapshot_lost,   ///< The last holder's disk has failed, or its snapshot was too old or never confirmed.
-    delayed_erase,   ///< A follower has repeated an unanswered erase of the key or its tag, or such a clear.
-    delayed_stub,    ///< A follower has repeated a concurrent unanswered set, which has become a stub.
-    older_protocol,  ///< A follower that wrote the key has repeated it as an erase on a member of protocol 8.
-    wrong_clock,     ///< A wrong clock has expired it, emptied its last holder or misdated a write.
+    snapshot_lost,  ///< The last holder's disk has failed, or its snapshot was too old or never confirmed.
+    delayed_erase,  ///< A follower has repeated an unanswered erase of the key or its tag, or such a clear.
+    delayed_stub,   ///< A follower has repeated a concurrent unanswered set, which has become a stub.
+    wrong_clock,    ///< A wrong clock has expired it, emptied its last holder or misdated a write.
     fates
   };
   [[nodiscard]] static const char* name(std::size_t fate);

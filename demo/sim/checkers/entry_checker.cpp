@@ -4,8 +4,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "demo/sim/world/messages.hpp"
-
 namespace geolru::sim {
 
 namespace {
@@ -16,19 +14,6 @@ crdt::Tags tags_of(const Write& write) { return crdt::Attributes{write.attribute
 
 std::string entry_name(const Write& write) {
   return "write #" + std::to_string(write.id) + " of " + write.key;
-}
-
-/// Returns whether a message carries attributes, or a part of a value whose write has some.
-bool carries_attributed(const gossip::Received& received, const History& history) {
-  const auto is_attributed = [&](KeyHash hash, Version version) {
-    const Write* write = history.find(hash, version);
-    return write != nullptr && !write->attributes.empty();
-  };
-  if (const auto* chunk = std::get_if<gossip::ReceivedChunk>(&received))
-    return !chunk->bytes.empty() && is_attributed(chunk->wanted.hash, chunk->wanted.version);
-  return std::ranges::any_of(records_of(received), [&](const crdt::Incoming& in) {
-    return (in.has_value || in.large_bytes != 0) && is_attributed(in.meta.hash, in.meta.version());
-  });
 }
 
 }  // namespace
@@ -52,12 +37,6 @@ void EntryChecker::read(NodeId node, const std::string&, const std::optional<std
   if (write->fresh_until_max <= world_.wall(node))
     checker_.fail("Freshness", node, "a read returned " + entry_name(*write) + " after its TTL");
   check_tags(node, *write);
-}
-
-void EntryChecker::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
-  if (received != nullptr && world_.spec(to).protocol == 5 &&
-      carries_attributed(*received, checker_.history()))
-    checker_.fail("Protocol 5", to, world_.name(from) + " sent it a value with attributes");
 }
 
 void EntryChecker::stepped(NodeId node) {

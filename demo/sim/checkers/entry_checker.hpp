@@ -7,7 +7,6 @@
 //               refresh time, and the LeaseChecker's rules cover the refreshes.
 //   Freshness   A read returns no value beyond the TTL that its writer chose, and none for an absent key.
 //   Fallback    A stale value or a remembered empty result is returned only while nothing has ended it.
-//   Protocol 5  A node of protocol 5 receives no value with attributes.
 #pragma once
 
 #include <map>
@@ -24,7 +23,6 @@ class EntryChecker final : public RuleChecker {
 
   void wrote(NodeId node, const Write& write) override;
   void read(NodeId node, const std::string& key, const std::optional<std::string>& value) override;
-  void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
   void stepped(NodeId node) override;
 
   /// Called when a load returns a held entry that a read would miss, or that it failed to refresh.

@@ -17,8 +17,7 @@ void RepetitionChecker::wrote(NodeId node, const Write& write) {
     const bool is_shadowed = !call->answer && std::ranges::any_of(call->records, [&](Version each) {
       return each > write.version() || writes_.were_clocks_wrong();
     });
-    return ((call->is_unanswered() || is_shadowed) && call->is_erase) || world_.spec(node).protocol == 8 ||
-           writes_.may_be_too_far_ahead(*call);
+    return ((call->is_unanswered() || is_shadowed) && call->is_erase) || writes_.may_be_too_far_ahead(*call);
   };
   if (std::ranges::any_of(writes_.sources_of(write), explains)) return;
   checker_.fail("Faithful", node,
@@ -81,7 +80,7 @@ void RepetitionChecker::begin_link(List& list) const {
   list.link = list.attached;
   std::erase_if(list.rows, [&](const auto& each) {
     const std::optional<Stamp>& until = each.second.listed_until;
-    return world_.spec(list.member).protocol == 8 || (until && until->hlc <= list.released[until->origin]);
+    return until && until->hlc <= list.released[until->origin];
   });
   for (auto& [hash, row] : list.rows) row = {row.call, list.attached, true};
 }

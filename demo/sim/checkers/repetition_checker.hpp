@@ -1,9 +1,8 @@
 // demo/sim/checkers/repetition_checker.hpp – checks what becomes of the writes that a follower repeats on a new link.
 // Not thread-safe.
 //
-//   Faithful  A repetition makes an erase only of an unanswered erase, on a member of protocol 8, or of a write
-//             whose time or deadline is too far ahead. It dates an unanswered set at most `max_drift` after its
-//             call.
+//   Faithful  A repetition makes an erase only of an unanswered erase, or of a write whose time or deadline is too
+//             far ahead. It dates an unanswered set at most `max_drift` after its call.
 //   Repeated  Once a follower has emptied its list, its member has each write that the list held when the link
 //             began, or a newer one. A member with room also has the value. The exceptions are writes at or
 //             below a GC horizon, and those of a list that has overflowed.

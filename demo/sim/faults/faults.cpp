@@ -116,15 +116,14 @@ void struggle(Faults& f, Random& r) {
   f.crashes = std::max(f.crashes, 3u);
 }
 
-/// Three seeds in eleven use attributes, and one of those also has nodes of protocol 5. The choice goes by
-/// the seed's number, so that it can leave the seeds alone which tests name.
+/// Three seeds in eleven use attributes. The choice goes by the seed's number, so that it can leave
+/// the seeds alone which tests name.
 void use_attributes(Faults& f, Random& r) {
   const std::uint64_t kind = f.seed % 11;
   if (kind != 0 && kind != 2 && kind != 7) return;
   f.tags = r.pick({1u, 3u, 8u});
   f.is_tag_table_small = f.seed / 11 % 3 != 0;
   if (f.is_tag_table_small) f.tags = 8;
-  if (kind == 7) f.protocol_5 = 1 + static_cast<unsigned>(r.below(f.nodes / 2));
 }
 
 /// Members have room for all values but few stubs, so they forget only keys that have ended. In half of these
@@ -155,7 +154,7 @@ void add_followers(Faults& f) {
   f.bystanders = 8;
   if (!r.chance(550)) return;
   f.followers = r.pick({1u, 2u, 3u, 4u});
-  f.protocol_8 = r.pick({0u, 0u, 0u, 0u, 0u, 0u, 1u});
+  static_cast<void>(r.below(7));  // Without this draw, the seeds that tests name would be other clusters.
   f.isolations = r.pick({2u, 6u, 12u});
   f.strandings = r.pick({0u, 3u, 10u});
   f.guests = r.pick({0u, 1u, f.followers, f.followers});
@@ -170,7 +169,7 @@ void add_outages(Faults& f) {
     f.zones = r.pick({2u, 3u});
     f.zone_losses = r.pick({0u, 2u, 4u});
   }
-  if (!r.chance(200) || f.protocol_5 + f.protocol_6 + f.protocol_7 + f.protocol_8 != 0) return;
+  if (!r.chance(200)) return;
   f.long_ttl = f.max_ttl * r.pick({2, 10});
   f.begins_long = r.chance(500);
   f.deploys = (f.nodes + f.followers) * r.pick({3u, 6u});
@@ -181,7 +180,7 @@ void configure_for_production(Faults& f) {
   const crdt::StoreOptions defaults;
   f.has_lists = f.identities = f.fetches = true;
   f.same_names = f.are_rings_short = false;
-  f.protocol_5 = f.protocol_6 = f.protocol_7 = f.protocol_8 = f.protocol_9 = f.dial_only = 0;
+  f.dial_only = 0;
   f.regions = std::min(f.regions, (f.nodes + 1) / 2);
   f.copies = 2;
   f.zones = 3;
@@ -262,11 +261,7 @@ Faults Faults::drawn(std::uint64_t seed) {
   f.reach = std::array{automatic, everywhere, automatic, region, automatic}.at(seed % 5);
   if (seed % 8 == 1 || seed % 8 == 3) keep_snapshots(f, r);
   add_followers(f);
-  if (seed % 7 == 4) {  // A rolling upgrade through several releases.
-    for (unsigned* const nodes : {&f.protocol_6, &f.protocol_7, &f.protocol_8}) *nodes = r.pick({0U, 1U, 1U});
-  }
   add_outages(f);
-  if (seed % 7 == 4 || seed % 11 == 5) f.protocol_9 = 1;
   if (f.bytes_per_s >= 200'000) f.line_bytes_per_s = f.bytes_per_s;
   f.are_rings_short = seed % 5 == 2;
   if (seed % 13 == 6 || seed % 13 == 9) leave_room(f);
@@ -347,11 +342,6 @@ constexpr std::array all_knobs{
     knob<&Faults::clears>("clears"),
     knob<&Faults::gets>("gets"),
     knob<&Faults::tags>("tags"),
-    knob<&Faults::protocol_5>("protocol_5"),
-    knob<&Faults::protocol_6>("protocol_6"),
-    knob<&Faults::protocol_7>("protocol_7"),
-    knob<&Faults::protocol_8>("protocol_8"),
-    knob<&Faults::protocol_9>("protocol_9"),
     knob<&Faults::value_bytes_max>("value_bytes", 16),
     knob<&Faults::large_values>("large_values"),
     knob<&Faults::jitter_per_mille>("jitter_per_mille"),
@@ -444,11 +434,6 @@ std::string Faults::describe() const {
   add("races", races);
   add("clears", clears);
   add("tags", tags);
-  add("nodes of protocol 5", protocol_5);
-  add("nodes of protocol 6", protocol_6);
-  add("nodes of protocol 7", protocol_7);
-  add("nodes of protocol 8", protocol_8);
-  add("nodes of protocol 9", protocol_9);
   add("zones", zones);
   add("zone losses/min", zone_losses);
   add("long max_ttl ms", long_ttl.count());

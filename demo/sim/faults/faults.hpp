@@ -66,10 +66,8 @@ struct Faults {
   /// Number of different tags. If it is not 0, further users write and load entries with attributes.
   unsigned tags = 0;
   bool is_tag_table_small = false;  ///< The table of erased tags has three rows, so that it forgets erases.
-  /// The first members speak the older protocols: so many of each, in this order.
-  unsigned protocol_5 = 0, protocol_6 = 0, protocol_7 = 0, protocol_8 = 0, protocol_9 = 0;
-  unsigned followers = 0;  ///< Followers beside the `nodes`, each with users of its own.
-  unsigned guests = 0;     ///< So many of the followers have all regions as their fallback.
+  unsigned followers = 0;           ///< Followers beside the `nodes`, each with users of its own.
+  unsigned guests = 0;              ///< So many of the followers have all regions as their fallback.
   /// Number of keys that members set and confirm, and that no follower writes. 0 turns all bystanders off.
   unsigned bystanders = 0;
 

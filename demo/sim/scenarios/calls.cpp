@@ -16,9 +16,8 @@ Faults draw_call_faults(std::uint64_t seed, bool is_full) {
   faults.regions = random.pick({1U, 2U, 2U});
   faults.nodes = 3 * faults.regions;
   faults.dial_only = random.chance(150) ? 1 : 0;
-  if (faults.dial_only == 0 && random.chance(300))
-    faults.*
-        random.pick({&Faults::protocol_5, &Faults::protocol_6, &Faults::protocol_7, &Faults::protocol_8}) = 1;
+  // Without these draws, the seeds that tests name would be other clusters.
+  if (faults.dial_only == 0 && random.chance(300)) static_cast<void>(random.below(4));
   faults.identities = random.chance(500);
   faults.copies = is_full ? random.pick({1U, 1U, 2U}) : random.pick({0U, 1U, 2U});
   faults.capacities = {is_full ? Capacity{.entries = 48, .stubs = 48}
@@ -60,11 +59,8 @@ CheckOutcome check_calls(std::uint64_t seed, std::ostream* out) {
   const Faults faults = draw_call_faults(seed, is_full);
   World world{world_options(faults)};
   Transcript transcript{world, out};
-  // While a node restarts, its region has the capacity of two. A node before protocol 8 hears of no reads, so
-  // the promise for keys in use does not hold in its region.
-  const std::size_t idle_limit = is_full && faults.protocol_5 + faults.protocol_6 + faults.protocol_7 == 0
-                                     ? 2 * faults.capacities.front().entries / faults.copies / 10 + 1
-                                     : 0;
+  // While a node restarts, its region has the capacity of two.
+  const std::size_t idle_limit = is_full ? 2 * faults.capacities.front().entries / faults.copies / 10 + 1 : 0;
   CallUsers users{world, seed, is_full ? std::optional{idle_limit} : std::nullopt};
   Nemesis nemesis{world, faults, seed};
   Random random{~seed};

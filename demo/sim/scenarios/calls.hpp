@@ -8,7 +8,7 @@
 
 namespace geolru::sim {
 
-/// Draws a cluster from `seed`, with full nodes, snapshots and old nodes. Runs CallUsers through crashes and
+/// Draws a cluster from `seed`, with full nodes and snapshots. Runs CallUsers through crashes and
 /// cuts, and then through resets and a rolling restart. Throws a Violation. `out`, if not null, gets the
 /// transcript. Counts the calls that were checked for linearizability.
 CheckOutcome check_calls(std::uint64_t seed, std::ostream* out);

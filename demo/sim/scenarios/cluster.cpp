@@ -30,10 +30,6 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.region = "r" + std::to_string(i % f.regions);
   spec.address = "10.0." + std::to_string(i % f.regions) + '.' + std::to_string(i + 1) + ":7400";
   spec.dialable = i + f.dial_only < f.nodes;
-  const std::array old_nodes{f.protocol_5, f.protocol_6, f.protocol_7, f.protocol_8, f.protocol_9};
-  for (unsigned age = 0, older = 0; age < old_nodes.size() && i >= older; older += old_nodes[age++]) {
-    if (i < older + old_nodes[age]) spec.protocol = gossip::protocol_version_lowest + age;
-  }
   if (f.identities) spec.identity = crdt::hash_content(spec.name);
   if (f.by_name) spec.advertise = "host" + std::to_string(i) + ":7400";
   spec.seeds = {f.balancer ? balancer_address : "all:7400"};
@@ -70,7 +66,7 @@ bool is_prompt(const Faults& f) {
   const bool holds_much = f.bytes_per_s == 0 && f.buffer_bytes >= 100'000 && f.link_bytes == 0;
   return is_near && holds_much &&
          f.link_cuts + f.one_way_cuts + f.pauses + f.slow_readers + f.freezes + f.detours + f.floods +
-                 f.large_values + f.dial_only + f.protocol_5 ==
+                 f.large_values + f.dial_only ==
              0;
 }
 
@@ -249,7 +245,7 @@ void Cluster::writes_in_real_time() {
 }
 
 void Cluster::loads_in_stampedes() {
-  if (faults_.wake_lateness > 10ms || faults_.dial_only + faults_.protocol_5 != 0) return;
+  if (faults_.wake_lateness > 10ms || faults_.dial_only != 0) return;
   // Members can also agree while a backlog of expired values is still on its way.
   const auto is_in_step = [this](NodeId node) {
     return std::ranges::all_of(world_.members_up(), [&](NodeId other) {

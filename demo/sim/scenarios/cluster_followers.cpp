@@ -21,7 +21,7 @@ std::vector<NodeSpec> node_specs(const Faults& f) {
   std::vector<unsigned> serving;
   for (unsigned i = 0; i < f.nodes; ++i) {
     NodeSpec& spec = specs.emplace_back(node_spec(f, i));
-    if (f.followers == 0 || !spec.dialable || spec.protocol < gossip::protocol_version_of_followers) continue;
+    if (f.followers == 0 || !spec.dialable) continue;
     spec.serves_followers = true;
     spec.store.follower_rows = random.pick({16U, 1'000U});
     // Only a member with room can show that a bystander's value stays.

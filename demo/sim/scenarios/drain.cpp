@@ -16,10 +16,6 @@ bool is_served_at(World& world, NodeId node, const crdt::Meta& meta) {
 /// Returns the records of the keys that `node` owns, if its region divides them.
 std::vector<crdt::Meta> owned_by(World& world, NodeId node, const Faults& faults) {
   const std::vector<Origin> origins = world.owners(node);
-  const bool has_old_member = std::ranges::any_of(world.members_up(), [&](NodeId each) {
-    return world.region(each) == world.region(node) &&
-           world.spec(each).protocol < gossip::protocol_version_of_zones;
-  });
   std::vector<crdt::Owners::Member> members;
   for (NodeId each = 0; each < world.size(); ++each) {
     crdt::Store& store = world.store(each);
@@ -27,7 +23,7 @@ std::vector<crdt::Meta> owned_by(World& world, NodeId node, const Faults& faults
     const std::uint64_t identity = faults.same_names ? 0 : world.spec(each).identity;
     const std::string& zone = world.spec(each).zone;
     members.push_back({store.self(), gossip::capacity_of(store.options()), identity,
-                       zone.empty() || has_old_member ? 0 : crdt::hash_content(zone)});
+                       zone.empty() ? 0 : crdt::hash_content(zone)});
   }
   const crdt::Owners owners{members, world.store(node).self(), faults.copies};
   std::vector<crdt::Meta> owned;
@@ -86,7 +82,7 @@ void check_drain(Cluster& cluster, Us timeout) {
   world.begin_drain(node);
   if (!world.await(timeout, 20ms, [&] { return world.engine(node).is_drained(); }))
     cluster.checker().fail("Hand-over", node, "its drain does not end");
-  if (shortages() != shortages_before || faults.protocol_5 + faults.large_values != 0) return;
+  if (shortages() != shortages_before || faults.large_values != 0) return;
   for (const crdt::Meta& meta : owned) {
     if (is_served_at(world, node, meta) && !has_arrived(world, node, meta, idle.contains(meta.hash)))
       cluster.checker().fail("Hand-over", node,

@@ -106,24 +106,22 @@ CheckOutcome check_zone_loss(std::uint64_t seed, std::ostream* out) {
   faults.capacities = {{.entries = entries, .stubs = random.pick({entries / 2, 10 * entries})}};
   faults.reserve_bytes = std::size_t{1} << 20;
   faults.max_ttl = outage_ttl;
-  faults.protocol_8 = random.pick({0U, faults.nodes});
+  const unsigned restarts = random.pick({0U, faults.nodes});
   Site site{faults, "of a lost zone", out};
   World& world = site.world;
 
   const unsigned room = faults.nodes * entries / faults.copies, sessions = room / 6;
   site.write_pages(0, 2 * room);
   site.write_sessions(0, sessions);
-  for (NodeId node = 0; node < faults.protocol_8; ++node) {
-    NodeSpec upgraded = world.spec(node);
-    upgraded.protocol = gossip::protocol_version;
-    world.deploy(node, upgraded);
+  for (NodeId node = 0; node < restarts; ++node) {
+    world.deploy(node, world.spec(node));
     site.expect_sessions(0, 0, sessions);
     site.restart(node);
   }
   // New pages displace the copies on members that do not own a session. The sessions are either still young
   // at the failure, or have stayed in use while all memory was replaced twice. While a member of two zones is
-  // upgraded, its zone's other member owns every key and overflows, so there they must be in use.
-  const bool are_in_use = (faults.protocol_8 != 0 && faults.zones == 2) || random.chance(500);
+  // restarted, its zone's other member owns every key and overflows, so there they must be in use.
+  const bool are_in_use = (restarts != 0 && faults.zones == 2) || random.chance(500);
   for (unsigned i = 0; i < (are_in_use ? 24 : 4); ++i) {
     if (are_in_use) site.expect_sessions(0, 0, sessions);
     site.write_pages(0, room / 12);

@@ -10,7 +10,7 @@
 
 namespace geolru::sim {
 
-/// A full region with two or three copies loses a zone. In some seeds, it is first upgraded from protocol 8.
+/// A full region with two or three copies loses a zone. In some seeds, its members first restart in turn.
 CheckOutcome check_zone_loss(std::uint64_t seed, std::ostream* out);
 
 /// The nodes of a full region are replaced during a cut, after the records of the other region's members have

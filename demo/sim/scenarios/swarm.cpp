@@ -142,8 +142,6 @@ Tally tally_of(Cluster& cluster) {
               {"verifications that erased", l.verify_mismatches},
               {"remembered empty results returned", cluster.load_users().empty_results()},
               {"stale values returned by failed loads", l.stale_served},
-              {"nodes of protocol 5", cluster.faults().protocol_5},
-              {"nodes of protocols 6 and 7", cluster.faults().protocol_6 + cluster.faults().protocol_7},
               {"writes lost with their node", cluster.checker().history().lost()}};
   for (const auto& row : cluster.nemesis().tally()) tally.push_back(row);
   tally.emplace_back("followers", cluster.world().size_with_followers() - cluster.world().size());

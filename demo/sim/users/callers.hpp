@@ -25,10 +25,9 @@ class Callers {
   /// `check` follows the words "the check" in the text of a violation.
   Callers(World& world, std::string check) : world_{world}, check_{std::move(check)} {}
 
-  /// Returns true if a load balancer would send requests to the node, and its release has atomic calls.
+  /// Returns true if a load balancer would send requests to the node.
   [[nodiscard]] bool may_call(NodeId node) {
-    return world_.in_service(node) && world_.spec(node).protocol >= gossip::protocol_version_of_deciders &&
-           world_.engine(node).is_ready(world_.now_at(node));
+    return world_.in_service(node) && world_.engine(node).is_ready(world_.now_at(node));
   }
   void call(NodeId node, const crdt::Operation& operation, const gossip::CallTerms& terms, const Then& then) {
     Process& process = world_.process(node);

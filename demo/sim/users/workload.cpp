@@ -34,10 +34,8 @@ void MixedLoad::run() {
   timers_.cancel();
   const unsigned per_s = std::max(1U, faults_.operations_per_s);
   for (NodeId node = 0; node < world_.size(); ++node) repeat(&MixedLoad::operate, node, per_s, random_);
-  for (NodeId node = 0; node < world_.size() && faults_.tags != 0; ++node) {
-    if (world_.spec(node).protocol >= gossip::protocol_version_of_attributes)
-      repeat(&MixedLoad::use_attributes, node, std::min(per_s, 20U), entry_random_);
-  }
+  for (NodeId node = 0; node < world_.size() && faults_.tags != 0; ++node)
+    repeat(&MixedLoad::use_attributes, node, std::min(per_s, 20U), entry_random_);
 }
 
 void MixedLoad::repeat(void (MixedLoad::*operation)(NodeId), NodeId node, unsigned per_s, Random& random) {

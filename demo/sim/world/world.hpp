@@ -32,8 +32,7 @@ struct NodeSpec {
   bool dialable = true;
   std::vector<std::string> seeds;
   crdt::StoreOptions store;
-  std::uint32_t protocol = gossip::protocol_version;  ///< Its links use at most this version.
-  std::uint64_t identity = 0;                         ///< See gossip::EngineOptions::identity.
+  std::uint64_t identity = 0;    ///< See gossip::EngineOptions::identity.
   bool saves_snapshots = false;  ///< The node saves a snapshot when it leaves, and starts from it.
   bool serves_followers = false, follows = false;
   std::string preferred_member = {};
@@ -352,7 +351,6 @@ class World : private Hosts {
   }
   [[nodiscard]] WallMs wall_at(Us error) const;
   [[nodiscard]] gossip::SteadyMs steady(NodeId node) const;
-  [[nodiscard]] Frame as_heard(NodeId to, NodeId from, const Frame& frame) const;
   void check_clock(NodeId node);
   void begin_wall(NodeId node);
   void carry_out(NodeId node, gossip::Output& output);

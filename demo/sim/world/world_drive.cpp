@@ -58,9 +58,8 @@ void World::heard(NodeId id, LinkId link) {
   if (follows(id) && nodes_[id]->engine->has_output()) drain(id);
 }
 
-void World::receive(NodeId id, NodeId from, LinkId link, const Frame& sent_frame) {
+void World::receive(NodeId id, NodeId from, LinkId link, const Frame& frame) {
   Node& node = *nodes_[id];
-  const Frame frame = as_heard(id, from, sent_frame);
   const auto payload = payload_of(frame);
   std::optional<gossip::Decoded> decoded;
   const bool is_read = std::ranges::any_of(watchers_, [](const Watcher* w) { return w->reads_all(); });

@@ -1,5 +1,4 @@
-// demo/sim/world/world_entries.cpp – a World's writes with attributes, and its nodes of older protocols.
-#include "demo/sim/world/messages.hpp"
+// demo/sim/world/world_entries.cpp – a World's writes with attributes.
 #include "demo/sim/world/world.hpp"
 
 namespace geolru::sim {
@@ -22,19 +21,6 @@ void World::set_entry(NodeId id, const std::string& key, Ms ttl, std::size_t byt
 void World::erase_tag(NodeId id, const std::string& tag) {
   const crdt::Tag erased = store(id).tag(tag);
   note_erase(id, "tag " + tag, crdt::tag_hash(erased), store(id).erase_tag(erased, wall(id)));
-}
-
-/// A node of an older protocol runs today's engine, but both ends of each of its links hear the other's hello
-/// with that version. So both use only the messages and rules of that protocol on the link.
-Frame World::as_heard(NodeId to, NodeId from, const Frame& frame) const {
-  const std::uint32_t protocol = std::min(spec(to).protocol, spec(from).protocol);
-  if (protocol == gossip::protocol_version) return frame;
-  if (gossip::carries_registers(payload_of(frame))) return frame;
-  auto message = message_in(frame, {spec(to).store.longest_ttl(), hash_seed_});
-  auto* const hello = message ? std::get_if<gossip::Hello>(&*message) : nullptr;
-  if (hello == nullptr) return frame;
-  hello->version = std::max(protocol, hello->version_lowest);
-  return gossip::encode(*hello);
 }
 
 }  // namespace geolru::sim
