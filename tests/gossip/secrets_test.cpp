@@ -42,9 +42,9 @@ bool gets_linked(Node& node) {
   return eventually([&] { return node.live_links() > 0; });
 }
 
-/// Returns whether the next ClientHello for `address` names the key of exactly these bytes.
-bool offers(transport::TlsContext& context, const std::string& address, const std::string& secret) {
-  transport::TlsLink link{context, transport::TlsRole::dials, context.spelling_for(address)};
+/// Returns whether the next ClientHello names the key of exactly these bytes.
+bool offers(transport::TlsContext& context, const std::string& secret) {
+  transport::TlsLink link{context, transport::TlsRole::dials};
   REQUIRE_FALSE(link.advance_handshake());
   transport::OutQueue nothing;
   const auto piece = link.next(nothing).buffers.front();
@@ -65,20 +65,16 @@ TEST_CASE("secrets: a line end at either node does not cost a single refusal", "
   }
 }
 
-TEST_CASE("secrets: a node that is refused with the secret as given links with the trimmed one", "[tls]") {
+TEST_CASE("secrets: spaces around the dialler's secret do not cost a single refusal", "[tls]") {
   Node a{{.security = {.secrets = {green}}}};
   Node b{{.listen = "", .seeds = {a.at()}, .security = {.secrets = {" " + green + " \n"}}}};
   CHECK(gets_linked(b));
-  CHECK(a.loop.tls_stats().tls_wrong_secret == 1);
+  CHECK(a.loop.tls_stats().tls_wrong_secret == 0);
 }
 
-TEST_CASE("secrets: each address is offered the first secret as given, then its other spellings", "[tls]") {
+TEST_CASE("secrets: the first secret is offered, without its line end", "[tls]") {
   transport::TlsContext context{{.secrets = {green + "\n", amber}}, "here"};
-  for (const char* line_end : {"\n", "", "\r\n", "\n"}) {
-    CHECK(offers(context, "127.0.0.1:1", green + line_end));
-    CHECK(offers(context, "127.0.0.1:2", green + "\n"));
-    context.on_refused("127.0.0.1:1");
-  }
+  CHECK(offers(context, green));
 }
 
 TEST_CASE("secrets: trimming never yields a secret below the minimum length", "[tls]") {
@@ -87,12 +83,10 @@ TEST_CASE("secrets: trimming never yields a secret below the minimum length", "[
 }
 
 TEST_CASE("secret file: every way of saving it gives the same secrets", "[tls]") {
-  std::string utf16 = "\xff\xfe";
-  for (const char c : green + "\r\n" + amber) utf16 += {c, '\0'};
   for (const std::string& content :
        {green + "\n" + amber, green + "\r\n" + amber + "\r\n", green + "\r" + amber + "\r",
         "\xef\xbb\xbf" + green + "\n" + amber + "\n", "\n  " + green + " \t\n\n" + amber + "\n\n",
-        "# rotated at the end of each month\n" + green + "\n#a secret that was retired\n" + amber, utf16}) {
+        "# rotated at the end of each month\n" + green + "\n#a secret that was retired\n" + amber}) {
     CAPTURE(content);
     CHECK(SecretFile{content}.read() == Strings{green, amber});
   }
@@ -106,6 +100,7 @@ TEST_CASE("secret file: an error names the cause and shows no secret", "[tls]") 
       {"#" + green, "lines that start with # are comments"},
       {green + "\n\nthe first\n", "has 9 bytes in line 3"},
       {green + "\x01", "is not text"},
+      {{'\xff', '\xfe', 'a', '\0'}, "it is UTF-16; save it as UTF-8"},
       {"-----BEGIN PRIVATE KEY-----\n" + green, "is a PEM file"},
       {many, "holds 17 secrets"}};
   for (const auto& [content, cause] : cases)

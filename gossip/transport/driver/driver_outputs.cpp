@@ -57,8 +57,8 @@ void Driver::perform(Dial& dial) {
     events_.emplace_back(Lost{dial.link, uv_strerror(UV_ENETUNREACH)});
     return;
   }
-  auto connection = Connection::dial(loop_.get(), *this, make_tls_link(TlsRole::dials, dial.address),
-                                     dial.link, dial.address, error);
+  auto connection =
+      Connection::dial(loop_.get(), *this, make_tls_link(TlsRole::dials), dial.link, dial.address, error);
   if (connection) {
     connections_.insert_or_assign(dial.link, std::move(connection));
   } else {

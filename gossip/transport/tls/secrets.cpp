@@ -38,12 +38,10 @@ std::vector<std::string> read_secrets(const TextFile& file) {
 }
 
 std::vector<std::string> spellings_of(std::string_view secret) {
-  std::vector<std::string> spellings{std::string{secret}};
   const std::string trimmed{text::trim(secret)};
-  if (trimmed.size() < limits::secret_bytes_min) return spellings;
-  for (const char* line_end : {"", "\n", "\r\n"}) {
-    if (trimmed + line_end != secret) spellings.push_back(trimmed + line_end);
-  }
+  if (trimmed.size() < limits::secret_bytes_min) return {std::string{secret}};
+  std::vector<std::string> spellings{trimmed, trimmed + "\n", trimmed + "\r\n"};
+  if (std::ranges::find(spellings, secret) == spellings.end()) spellings.emplace_back(secret);
   return spellings;
 }
 
