@@ -170,8 +170,8 @@ void SnapshotDir::remove_snapshot() const {
 
 // -- Starting ----------------------------------------------------------------------------------------
 
-/// Returns true if the directory has changed well after the last write of the file "members". Every start changes it,
-/// so an older release may then have run here, and the file's run is not the last one.
+/// Returns true if the directory has changed well after the last write of the file "members". Somebody has then added or
+/// deleted a file, so the file's run may not be the last one.
 bool SnapshotDir::has_changed_after_members() const {
   const auto modified = [](const struct stat& status) {
     return std::chrono::seconds{status.st_mtim.tv_sec} + std::chrono::nanoseconds{status.st_mtim.tv_nsec};
@@ -300,8 +300,7 @@ void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::En
     recall_members(has_snapshot || may_have_run_since, now, store.options().max_drift, engine);
   if (may_have_run_since && !has_snapshot && engine.restart.remembered) {
     log(Severity::info,
-        "members file: the directory has changed since, perhaps by an older release, so this member "
-        "cannot answer for its last run");
+        "members file: the directory has changed since, so this member cannot answer for its last run");
   }
   if (engine.identity == 0) engine.identity = draw_unique();
 }

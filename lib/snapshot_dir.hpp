@@ -5,7 +5,7 @@
 // kill never leaves a file that loads wrongly. Files that no cache wrote are never changed.
 //
 // "snapshot.tmp" marks unfinished work. Beside a snapshot, its size counts the loads that were interrupted. Alone, it
-// shows that a save did not complete. Older releases delete it.
+// shows that a save did not complete.
 #pragma once
 
 #include <atomic>

@@ -180,7 +180,8 @@ SavedRecord take_record(FileBlockReader& in, const crdt::EngineStore& store, Hlc
   return record;
 }
 
-/// Takes back the GC horizon by which the header shows a flush to older releases; see write().
+/// Files of releases up to 0.9 raise the GC horizon of a flush's writer to that flush. A stub with the stamp zero then has
+/// the true horizon in place of its hash.
 void correct_gc_horizon(Stamps& gc_horizons, const crdt::Meta& stub) {
   for (auto& [origin, at] : gc_horizons)
     if (origin == stub.stamp.origin) at = std::min(at, Hlc{static_cast<std::uint64_t>(stub.hash)});

@@ -201,7 +201,7 @@ TEST_CASE("snapshot: a flush that release 0.7 wrote still applies, with the true
   const std::string today = snapshot_of(before, state);
   const std::string file = is_recorded ? sample(std::to_string(version) + "_flush", today) : today;
 
-  REQUIRE(int{file.at(snapshot::magic.size())} == version);
+  REQUIRE(int{file.at(snapshot::magic.size())} == (is_recorded ? version : 2));
   const snapshot::Restored restored = restore_from(file, after);
   CHECK(restored.state == state);
   CHECK(restored.values_saved == 2);
@@ -230,7 +230,7 @@ TEST_CASE("snapshot: either flag of release 0.7 for an outrun peer rules a late 
   const std::string today = snapshot_of(before, state);
   const std::string file = is_recorded ? sample(name, today) : today;
 
-  REQUIRE(int{file.at(snapshot::magic.size())} == name.front() - '0');
+  REQUIRE(int{file.at(snapshot::magic.size())} == (is_recorded ? name.front() - '0' : 2));
   CHECK(restore_from(file, after).state == state);
   CHECK(served_by(after, "fields") == (name == "2_outrun" ? "v" : "-"));
   check_every_record(after);
@@ -242,7 +242,7 @@ TEST_CASE("snapshot: either flag of release 0.7 for an outrun peer rules a late 
   CHECK(restore_from(recorded_snapshot("2"), late, saved_at + 11min).is_late);  // That sample has no flag.
 }
 
-TEST_CASE("snapshot: only a hash or an unconfirmed node needs version 2", "[snapshot]") {
+TEST_CASE("snapshot: every state of a node comes back", "[snapshot]") {
   crdt::Store before{snapshot_store(), saver}, after{snapshot_store(), Origin{8}};
   write_every_kind(before);
   const std::string kind = GENERATE("usual", "hash", "doubted", "continued");
@@ -257,7 +257,6 @@ TEST_CASE("snapshot: only a hash or an unconfirmed node needs version 2", "[snap
   }
   std::string file;
   snapshot::write(before, "shop", state, saved_at, [&](std::string_view bytes) { file += bytes; });
-  CHECK(int{file.at(snapshot::magic.size())} == (kind == "usual" ? 1 : 2));
   CHECK(restore_from(file, after).state == state);
 }
 

@@ -91,7 +91,7 @@ TEST_CASE_METHOD(MemberDisk, "members file: only a run whose save has failed sta
   if (end == "fails") CHECK_FALSE(gossip::snapshot::read_members(bytes()).run->last_write.value().is_zero());
 }
 
-TEST_CASE_METHOD(MemberDisk, "members file: its run is void if an older release may have run since",
+TEST_CASE_METHOD(MemberDisk, "members file: its run is void if the directory has changed since",
                  "[lib][net]") {
   {
     Cache cache{member()};
@@ -107,7 +107,7 @@ TEST_CASE_METHOD(MemberDisk, "members file: its run is void if an older release 
     CHECK(engine.remember(now, false).run.value_or(gossip::RememberedCluster::Run{}).last_write.has_value() !=
           has_run_since);
   });
-  if (has_run_since) CHECK(logs("perhaps by an older release"));
+  if (has_run_since) CHECK(logs("the directory has changed since"));
 }
 
 TEST_CASE_METHOD(MemberDisk, "members file: a foreign one is left alone, and a damaged one replaced",
