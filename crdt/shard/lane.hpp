@@ -51,16 +51,13 @@ struct Lane {
   bool is_early = false;  ///< Omits bulk values.
   const EarlyProgress* behind =
       nullptr;  ///< If set, omits the erases and values that this early lane has sent.
-  /// An erase that a bulk value has replaced travels early as the stub of that value. A peer that
-  /// understands this also takes large sessions early.
-  bool sends_stubs = false;
-  /// Longer values are bulk, unless they are sessions or kept.
+  /// Longer values are bulk, unless they are sessions, or kept and not large.
   std::size_t value_bytes_max = early_value_bytes_max;
 
   [[nodiscard]] bool is_bulk(const Block& block) const {
     if (block.value().size() <= value_bytes_max) return false;
     const bool is_session = rules->of(block.key()) == KeyRule::session;
-    return is_large(block) ? !sends_stubs || !is_session : !is_session && !rules->keeps(block.key());
+    return !is_session && (is_large(block) || !rules->keeps(block.key()));
   }
 };
 

@@ -86,15 +86,16 @@ bool fit_to_lane(const Lane& lane, std::size_t shard, Outgoing& record, bool is_
   }
   if (!is_bulk)
     return was_erased || (!is_others && !(lane.behind && lane.behind->has_passed(shard, record.meta.stamp)));
+  // An erase that a bulk value has replaced travels early as the stub of that value.
   record.block = {};
-  return was_erased && lane.sends_stubs;
+  return was_erased;
 }
 
 /// Returns whether the early lane has sent the write of this event of the ring, or a newer version.
 bool was_sent_early(const Shard& shard, std::size_t number, std::uint64_t event, const Known& known,
                     const Lane& lane) {
   if (lane.behind == nullptr || !lane.behind->has_passed(number, event)) return false;
-  if (shard.ring().at(event).is_erase) return lane.sends_stubs;
+  if (shard.ring().at(event).is_erase) return true;
   if (!known.cell || lane.is_bulk(*known.block())) return false;
   const std::uint64_t last = shard.log().last_event_of(*known.block());
   return lane.behind->has_passed(number, last) && shard.ring().at(last).who() == Streams::writers;

@@ -100,7 +100,7 @@ class LoadLeases : Component {
     [[nodiscard]] SteadyMs due() const;
   };
 
-  /// A node that waits for a lease. Peers of protocol 5 send no tickets, and get only stored values.
+  /// A node that waits for a lease.
   struct Claimant {
     LinkId who{};
     crdt::Version above;  // The claimant needs a later version than this, or with `or_same` an equal one.

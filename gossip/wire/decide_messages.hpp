@@ -1,5 +1,5 @@
 // gossip/wire/decide_messages.hpp – the messages for atomic calls and confirmed writes, as plain values. They
-// pass only between neighbours, since protocol 7.
+// pass only between neighbours.
 #pragma once
 
 #include <cstdint>
@@ -69,7 +69,7 @@ struct Candidacy {
   /// True if the sender is still joining. Confirmed writes need not wait for the sender, because it does not
   /// serve the values of other nodes yet.
   bool is_joining = false;
-  bool stands_aside = false;  ///< The sender points its callers to its neighbours. Sent since protocol 10.
+  bool stands_aside = false;  ///< The sender points its callers to its neighbours.
 };
 
 /// Asks a key's decider to execute an operation. It is never sent again unless it was answered.

@@ -1,7 +1,7 @@
-# gossip/wire/message.capnp – the wire format of geolru, protocol version 12.
+# gossip/wire/message.capnp – the wire format of geolru, protocol version 13.
 # The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
 # unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
-# Since protocol 7, Records and Fetched may be packed too. Their `bytes` are then omitted from the message, and
+# Records and Fetched may be packed too. Their `bytes` are then omitted from the message, and
 # follow it as they are, before the padding.
 # Times are hybrid logical times (48 bits of milliseconds since 1970, then a 16-bit counter) unless they are
 # marked as milliseconds. rows.hpp describes how stamps are encoded as Data.
@@ -28,21 +28,21 @@ struct Message {
     chunkRequest @11 :ChunkRequest;
     chunk @12 :Chunk;
     claim @13 :Claim;
-    receipt @14 :Receipt;                    # Since protocol 6.
-    watermarkRequest @15 :OriginStamp;       # Since protocol 6. Requests a watermark covering this write.
-    handover @16 :Handover;                  # Since protocol 6.
-    catchUpNotice @17 :CatchUpNotice;        # Since protocol 6.
-    candidacy @18 :Candidacy;                  # Since protocol 7.
-    decideRequest @19 :DecideRequest;        # Since protocol 7.
-    decideAnswer @20 :DecideAnswer;          # Since protocol 7.
-    confirmation @21 :Confirmation;          # Since protocol 7.
-    listKeys @22 :ListKeys;                  # Since protocol 7.
-    keyList @23 :KeyList;                    # Since protocol 7.
-    acknowledgements @24 :Acknowledgements;  # Since protocol 7.
-    readReport @25 :ReadReport;              # Since protocol 8.
-    followerCall @26 :FollowerCall;          # Since protocol 8.
-    followerUpdate @27 :FollowerUpdate;      # Since protocol 8.
-    repetition @28 :Repetition;              # Since protocol 9.
+    receipt @14 :Receipt;
+    watermarkRequest @15 :OriginStamp;       # Requests a watermark covering this write.
+    handover @16 :Handover;
+    catchUpNotice @17 :CatchUpNotice;
+    candidacy @18 :Candidacy;
+    decideRequest @19 :DecideRequest;
+    decideAnswer @20 :DecideAnswer;
+    confirmation @21 :Confirmation;
+    listKeys @22 :ListKeys;
+    keyList @23 :KeyList;
+    acknowledgements @24 :Acknowledgements;
+    readReport @25 :ReadReport;
+    followerCall @26 :FollowerCall;
+    followerUpdate @27 :FollowerUpdate;
+    repetition @28 :Repetition;
   }
 }
 
@@ -65,14 +65,14 @@ struct Hello {
   beganMs @13 :UInt64;  # Start of the sender's incarnation, by its own clock; below 2^48.
   versionLowest @14 :UInt32;  # The lowest protocol version that the sender speaks. 0 means `version`.
   capacity @15 :UInt64; # Capacity of the sender's store in bytes.
-  identity @16 :UInt64; # Since protocol 6. Determines the sender's share of the keys; 0: its origin does.
-  compresses @17 :Bool; # Since protocol 7. If both sides of a link between regions say so, zstd follows the hellos.
-  follows @18 :Bool;    # Since protocol 8. The sender is a follower.
-  serves @19 :Bool;     # Since protocol 8. The sender takes followers.
-  zone @20 :Text;       # Since protocol 9. Empty if the sender has none.
-  otherMaxTtlMs @21 :UInt32;  # Since protocol 9. Another maxTtlMs that the sender links with, or 0.
-  keyRules @22 :UInt64;  # Since protocol 9. A hash of the sender's lists of keys, or 0.
-  isSecond @23 :Bool;   # Since protocol 12. With `follows`: this is the sender's second link.
+  identity @16 :UInt64; # Determines the sender's share of the keys; 0: its origin does.
+  compresses @17 :Bool; # If both sides of a link between regions say so, zstd follows the hellos.
+  follows @18 :Bool;    # The sender is a follower.
+  serves @19 :Bool;     # The sender takes followers.
+  zone @20 :Text;       # Empty if the sender has none.
+  otherMaxTtlMs @21 :UInt32;  # Another maxTtlMs that the sender links with, or 0.
+  keyRules @22 :UInt64;  # A hash of the sender's lists of keys, or 0.
+  isSecond @23 :Bool;   # With `follows`: this is the sender's second link.
 }
 
 struct Goodbye {
@@ -92,11 +92,11 @@ struct Member {
   address @6 :Text;     # "host:port", whose host may be a name. Empty if the member cannot be dialled.
   beganMs @7 :UInt64;   # Start of the member's incarnation, by its own clock; below 2^48.
   capacity @8 :UInt64;  # Capacity of the member's store in bytes, which weights its share of the keys.
-  returns @9 :Bool;    # With `left`: the member saves a snapshot, from which it may return (protocol 6).
-  neverWrote @10 :Bool;  # With `left`: this is the member's goodbye, and no write has its origin (protocol 8).
-  serves @11 :Bool;      # The member takes followers (protocol 8).
-  zone @12 :Text;        # Empty if the member has none (protocol 9).
-  version @13 :UInt16;   # The member's highest protocol version, or 0 if it is unknown (protocol 11).
+  returns @9 :Bool;    # With `left`: the member saves a snapshot, from which it may return.
+  neverWrote @10 :Bool;  # With `left`: this is the member's goodbye, and no write has its origin.
+  serves @11 :Bool;      # The member takes followers.
+  zone @12 :Text;        # Empty if the member has none.
+  version @13 :UInt16;   # The member's highest protocol version, or 0 if it is unknown.
 }
 
 struct Members {
@@ -158,15 +158,15 @@ struct Digest {
   resumes @9 :Bool;     # The catch-up continues an earlier one, and covers only that one's watermarks.
   resumeToken @10 :Data;  # The receiver's token from the last fully merged Records, to resume the catch-up.
   requests @11 :UInt32;  # With `stopped` or `begins`: the number of catchUp and resync requests received.
-  restoreStatus @12 :RestoreStatus;  # Protocol 6. Omitted if all its fields are zero.
-  absent @13 :List(AbsentRegion);  # Protocol 9. At most 64.
+  restoreStatus @12 :RestoreStatus;  # Omitted if all its fields are zero.
+  absent @13 :List(AbsentRegion);  # At most 64.
 
   replays @14 :Bool;
-  # Protocol 10. The catch-up that is requested or begins covers only its sender's own writes.
+  # The catch-up that is requested or begins covers only its sender's own writes.
 
-  cancels @15 :Bool;    # Protocol 10. Asks the receiver to stop its catch-up, which a neighbour's makes needless.
-  wanted @16 :UInt64;   # Protocol 10. With `push`: an origin of which any lag is worth a push, or 0.
-  continues @17 :Bool;  # Protocol 10. With `begins`: if the previous stream was refused, so must this one be.
+  cancels @15 :Bool;    # Asks the receiver to stop its catch-up, which a neighbour's makes needless.
+  wanted @16 :UInt64;   # With `push`: an origin of which any lag is worth a push, or 0.
+  continues @17 :Bool;  # With `begins`: if the previous stream was refused, so must this one be.
 }
 
 struct AbsentRegion {
@@ -187,7 +187,7 @@ struct Records {
   flags @3 :List(UInt8);
   # Constant. 0: a stub; 1: deleted; 2: has a value; 4: has a large value, which is sent in chunks;
   # 8: a stub of a value that the sender holds and the receiver may hold;
-  # 16 (since protocol 6): has a value with attributes, which crdt/attributes.hpp encodes.
+  # 16: has a value with attributes, which crdt/attributes.hpp encodes.
 
   ttlsMs @4 :List(UInt32);         # Constant. A TTL counts from the record's as-of time.
   origins @5 :List(UInt64);        # The distinct origins of the records, ascending. Never 0.
@@ -210,9 +210,9 @@ struct Records {
   # reported in the meantime do not apply to these records.
 
   early @16 :Bool;
-  # Since protocol 6. Live changes that overtake a catch-up, outside any stream. No watermark depends on them.
+  # Live changes that overtake a catch-up, outside any stream. No watermark depends on them.
 
-  wantsReceipt @17 :Bool;          # Since protocol 6. Requests an immediate Receipt, which paces a catch-up.
+  wantsReceipt @17 :Bool;          # Requests an immediate Receipt, which paces a catch-up.
 }
 
 struct Heartbeat {
@@ -229,15 +229,15 @@ struct Heartbeat {
   heldMs @10 :UInt32;   # How long the sender held the echoed ping.
 
   lacksValues @11 :Bool;
-  # Since protocol 7, between neighbours. The sender is full, or has kept only the stub of some value since its
+  # Between neighbours. The sender is full, or has kept only the stub of some value since its
   # previous heartbeat. So its acknowledgements do not show that it holds the values.
 
-  noticed @12 :UInt64;      # Since protocol 8. If not 0, the sender's followers lack the receiver's later writes.
-  skipsFollower @13 :Bool;  # Since protocol 8. `noticed` leaves out a follower that is late.
-  awaitsValue @14 :UInt64;  # Since protocol 9. The receiver's oldest write whose large value has not arrived.
-  slowFollower @15 :Text;   # Since protocol 10. The name of a follower that has just been slow to acknowledge.
-  holdsAll @16 :Bool;       # Since protocol 10. The sender has room and every value, and needs no hand-over.
-  scannedPercent @17 :UInt8;  # Since protocol 10. How far the sender's catch-up has come.
+  noticed @12 :UInt64;      # If not 0, the sender's followers lack the receiver's later writes.
+  skipsFollower @13 :Bool;  # `noticed` leaves out a follower that is late.
+  awaitsValue @14 :UInt64;  # The receiver's oldest write whose large value has not arrived.
+  slowFollower @15 :Text;   # The name of a follower that has just been slow to acknowledge.
+  holdsAll @16 :Bool;       # The sender has room and every value, and needs no hand-over.
+  scannedPercent @17 :UInt8;  # How far the sender's catch-up has come.
 }
 
 struct Refused {
@@ -250,7 +250,7 @@ struct Refused {
 
 struct Receipt {
   bytes @0 :UInt64;     # Total size of the frames that the sender has read on this link, headers included.
-  sentAt @1 :UInt32;    # Since protocol 10. The sender's steady clock in milliseconds, which wraps around, or 0.
+  sentAt @1 :UInt32;    # The sender's steady clock in milliseconds, which wraps around, or 0.
 }
 
 struct Fetch {
@@ -293,11 +293,11 @@ struct Chunk {
   contentHash @6 :UInt64;  # XXH3 of key and value, or 0 if it was not requested.
 
   bytes @7 :Data;
-  # Empty if the sender no longer holds the version. Both sizes are then 0. Since protocol 6, the value's
+  # Empty if the sender no longer holds the version. Both sizes are then 0. The value's
   # attributes, if any, follow the bytes of its last chunk.
 
   precedesRecord @8 :Bool;
-  # Protocol 10. The chunks of a session come unasked and in order, and then its record in a message of its own.
+  # The chunks of a session come unasked and in order, and then its record in a message of its own.
   # Such a chunk may be shorter than 64 KiB.
 }
 
@@ -361,7 +361,7 @@ struct Claim {
   isPassedOn @6 :Bool;  # In `value`: another node has just loaded the value. The sender need not hold it.
   records @7 :Records;  # At most one record, outside any stream, with a value that is not large.
 
-  # Since protocol 6. Claim in message.hpp describes these fields for each kind.
+  # Claim in message.hpp describes these fields for each kind.
   ticket @8 :UInt64;
   roundTicket @9 :UInt64;
   lease @10 :UInt64;
@@ -376,15 +376,15 @@ enum HandoverKind {
   last @3;              # An empty offer. The receiver has been offered all that it owns.
   want @4;              # Answers an offer.
   values @5;            # `records` has the wanted values.
-  spare @6;             # Since protocol 7. `records` lists versions to hold, with or without their values.
-  lacks @7;             # Since protocol 7. Answers `spare`, once its large values have arrived.
+  spare @6;             # `records` lists versions to hold, with or without their values.
+  lacks @7;             # Answers `spare`, once its large values have arrived.
 }
 
 struct Handover {
   # A step in handing values over to a neighbour that has become an owner of their keys.
 
   kind @0 :HandoverKind;
-  band @1 :UInt8;       # In `values`, and in `offer` since protocol 8: from 0 (most recently used) to 7.
+  band @1 :UInt8;       # In `values` and `offer`: from 0 (most recently used) to 7.
   records @2 :Records;  # Belongs to no stream.
 
   marks @3 :List(Bool);
@@ -424,12 +424,12 @@ struct KeyList {
 
 struct CatchUpNotice {
   # The sender is taking a large catch-up from another region, so its neighbours postpone theirs.
-  # Since protocol 10, a relay that postpones its request also sends this to the writer.
+  # A relay that postpones its request also sends this to the writer.
 
   isComplete @0 :Bool;  # The catch-up has ended. The receiver invites a push from the sender.
-  isSettled @1 :Bool;   # Since protocol 10. The catch-up has run for too long to give way to a new one.
-  roundBytes @2 :UInt32;  # Since protocol 10. The bytes that the catch-up has brought in the last 200 ms.
-  declines @3 :Bool;    # Since protocol 10, to a writer. The sender bootstraps from a neighbour, and is no relay.
+  isSettled @1 :Bool;   # The catch-up has run for too long to give way to a new one.
+  roundBytes @2 :UInt32;  # The bytes that the catch-up has brought in the last 200 ms.
+  declines @3 :Bool;    # To a writer. The sender bootstraps from a neighbour, and is no relay.
 }
 
 # The remaining messages pass only between neighbours. Their UInt8 fields hold the enumerators of
@@ -442,8 +442,8 @@ struct Candidacy {
   term @1 :UInt32;      # Rises whenever the rank changes.
   yieldsTo @2 :UInt32;  # The receiver's latest term that the sender respects, or 0.
   after @3 :UInt64;     # A lower rank or a yield counts once the sender's writes up to here have arrived.
-  isJoining @4 :Bool;   # Since protocol 8. Confirmations need not wait for the sender.
-  standsAside @5 :Bool; # Since protocol 10. The sender points its callers to its neighbours.
+  isJoining @4 :Bool;   # Confirmations need not wait for the sender.
+  standsAside @5 :Bool; # The sender points its callers to its neighbours.
 }
 
 struct DecideRequest {
@@ -464,24 +464,23 @@ struct DecideRequest {
   lostOrigin @12 :UInt64;
   value @13 :Data;      # At most 256 KiB.
   attributes @14 :Data; # Of a new entry.
-  records @15 :Records; # At most one: the sender's record of the key. Before protocol 8, its value is not large.
+  records @15 :Records; # At most one: the sender's record of the key.
 
-  # Since protocol 8.
   deadline @16 :UInt64;   # In milliseconds of the receiver's pings; 0 if there is none.
   expires @17 :UInt64;    # The wall time in milliseconds at which the TTL is meant to end, or 0.
   largeBytes @18 :UInt32; # The size of a large value, of which `value` is the part at `offset`; otherwise 0.
   offset @19 :UInt32;
 
-  isSave @20 :Bool;  # Since protocol 10. The erase of a session is no logout.
+  isSave @20 :Bool;  # The erase of a session is no logout.
 }
 
 struct DecideAnswer {
   id @0 :UInt64;
   ruling @1 :UInt8;
   isConfirming @2 :Bool;  # A Confirmation with the same id follows.
-  records @3 :Records;    # At most one: the sender's record of the key. Before protocol 8, its value is not large.
+  records @3 :Records;    # At most one: the sender's record of the key.
   taken @4 :Data;         # The value that an erase removed. Null if there was none, or if it is large.
-  attributes @5 :Data;    # Since protocol 8. Those of a large value in `records`.
+  attributes @5 :Data;    # Those of a large value in `records`.
 }
 
 struct Confirmation {
@@ -560,8 +559,8 @@ struct FollowerUpdate {
   key @17 :Data;
   value @18 :Data;
   attributes @19 :Data;
-  wallMs @20 :UInt64;  # Since protocol 9. Below 2^48.
-  isCutOff @21 :Bool;  # Since protocol 9.
+  wallMs @20 :UInt64;  # Below 2^48.
+  isCutOff @21 :Bool;
 }
 
 struct Repetition {

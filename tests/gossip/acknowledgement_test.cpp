@@ -253,15 +253,14 @@ TEST_CASE("acknowledgements: a large value that was superseded or declined is no
   CHECK(!far.store->get("large", wires.wall(far)));
 }
 
-TEST_CASE("acknowledgements: a neighbour of an earlier protocol is not asked", "[stream]") {
+TEST_CASE("acknowledgements: a neighbour is asked for those of its own write", "[stream]") {
   Wires wires;
   auto& node = wires.add();
-  Hello hello = hello_of(wires, node);
-  hello.version = GENERATE(5U, 6U, 7U);
+  const Hello hello = hello_of(wires, node);
   Wires::Stranger& peer = wires.stranger(node);
   wires.say(peer, hello);
   CHECK(ask_writer(wires, node, {Hlc::at(wires.wall(node)), hello.origin}));
-  CHECK(heard(peer, is_acknowledgements) == (hello.version == 7));
+  CHECK(heard(peer, is_acknowledgements));
 }
 
 }  // namespace geolru::gossip

@@ -1,5 +1,4 @@
-// tests/gossip/attributes_test.cpp – entries with attributes between nodes, and beside protocol 5.
-#include "gossip/wire/withhold.hpp"
+// tests/gossip/attributes_test.cpp – entries with attributes between nodes.
 #include "tests/gossip/sharing.hpp"
 #include "tests/support/catch.hpp"
 
@@ -38,27 +37,6 @@ void load_entry(Region& region, Wires::Node& node, std::string_view value, Ms tt
   REQUIRE(node.store->finish_load(std::move(load), "k", value, ttl, region.wires.wall(node), entry));
   region.wires.end_claim(node, "k",
                          entry.is_absent ? LoadResult{LoadResult::Kind::nothing} : LoadResult::of(value));
-}
-
-/// Returns whether a message has any part of a value, or announces one.
-bool has_any_value(const Received& message) {
-  return std::visit(
-      [](const auto& one) {
-        if constexpr (requires { one.records; }) {
-          return std::ranges::any_of(
-              one.records, [](const crdt::Incoming& in) { return in.has_value || in.large_bytes != 0; });
-        } else if constexpr (std::is_same_v<std::decay_t<decltype(one)>, ReceivedChunk>) {
-          return !one.bytes.empty();
-        } else {
-          return false;
-        }
-      },
-      message);
-}
-
-template <typename Kind>
-bool is_a(const Received& message) {
-  return std::holds_alternative<Kind>(message);
 }
 
 /// Returns why the decoder rejects a message with a value that has these attributes, or an empty string. They
@@ -131,103 +109,6 @@ TEST_CASE("attributes: a node that missed a tag erase which was then forgotten d
   CHECK(a.stats().resyncs != 0);
   CHECK(wires.get(b, "tagged") == "-");
   CHECK(wires.get(b, "plain") == "v");
-}
-
-TEST_CASE("attributes: a peer of protocol 5 gets no such value by any path", "[attributes]") {
-  for (const std::size_t bytes : {value_sizes[0], value_sizes[1]}) {
-    for (const std::uint32_t version : {protocol_version_of_attributes - 1, protocol_version_of_attributes}) {
-      Wires wires;
-      auto& node = wires.add(sharing(roomy()));
-      set_tagged(wires, node, "k", bytes);
-      const crdt::Meta meta = node.store->peek(node.store->hash("k")).value_or(crdt::Outgoing{}).meta;
-      const KeyVersion wanted{meta.hash, meta.version()};
-      auto& peer = wires.stranger(node);
-      Hello hello = hello_of(wires, node);
-      hello.version = version;
-      wires.say(peer, hello);
-      const auto check_answer = [&](bool (*is_answer)(const Received&), bool may_have_value = true) {
-        wires.run(10ms);
-        INFO("protocol " << version << ", " << bytes << " bytes");
-        CHECK(heard(peer, is_answer));
-        CHECK(heard(peer, has_any_value) == (version >= protocol_version_of_attributes && may_have_value));
-        peer.heard.clear();
-      };
-      wires.say(peer, Digest{.request = Request::catch_up, .role = Role::member});
-      check_answer(is_a<ReceivedRecords>);
-      set_tagged(wires, node, "live", bytes);
-      check_answer(is_a<ReceivedRecords>);
-      for (const bool whole : {false, true}) {
-        wires.say(peer, Fetch{.wanted = {wanted}, .whole = whole});
-        check_answer(is_a<ReceivedFetched>);
-      }
-      wires.say(peer, Claim{.hash = meta.hash});
-      check_answer(is_a<ReceivedClaim>, bytes == 1);
-      wires.say(peer, ChunkRequest{wanted});
-      check_answer(is_a<ReceivedChunk>, bytes != 1);
-    }
-  }
-}
-
-TEST_CASE("attributes: neighbours of two protocols share no frame with a tagged value", "[attributes]") {
-  Wires wires;
-  auto& node = wires.add(in_region("a", roomy()));
-  const auto link_with = [&](std::uint32_t version) -> Wires::Stranger& {
-    auto& peer = wires.stranger(node);
-    Hello hello = hello_of(wires, node, Origin{70 + version});
-    hello.region = "a";
-    hello.version = version;
-    wires.say(peer, hello);
-    wires.say(peer, Digest{.request = Request::catch_up, .role = Role::member});
-    return peer;
-  };
-  const auto &newer = link_with(protocol_version), &older = link_with(5);
-  wires.run(300ms);
-  set_tagged(wires, node, "tagged", 1);
-  wires.run(300ms);
-  CHECK(heard(newer, has_any_value));
-  CHECK(heard(older, is_a<ReceivedRecords>));
-  CHECK_FALSE(heard(older, has_any_value));
-}
-
-TEST_CASE("attributes: a claim for a peer of protocol 5 loses its record", "[attributes]") {
-  const crdt::Outgoing record{{}, crdt::BlockRef{crdt::Block::make("k", "v", false, "\1aaaaa")}};
-  const Message withheld =
-      without_withheld_values(Claim{.kind = Claim::Kind::ends, .records = {record}}, 5).value_or(Message{});
-  CHECK(std::get<Claim>(withheld).records.empty());
-}
-
-TEST_CASE("attributes: a peer of protocol 6 gets the stub of a hash, but other values whole",
-          "[attributes]") {
-  for (const std::uint32_t version : {protocol_version_of_hashes - 1, protocol_version_of_hashes}) {
-    Wires wires;
-    auto& node = wires.add(roomy());
-    auto& peer = wires.stranger(node);
-    Hello hello = hello_of(wires, node);
-    hello.version = version;
-    wires.say(peer, hello);
-    wires.say(peer, Digest{.request = Request::catch_up, .role = Role::member});
-    wires.run(10ms);
-    peer.heard.clear();
-    node.store->set("hash", "fields", 1min, wires.wall(node), {.is_hash = true});
-    wake(wires, node);
-    wires.run(300ms);
-    CHECK(heard(peer, is_a<ReceivedRecords>));
-    CHECK(heard(peer, has_any_value) == (version >= protocol_version_of_hashes));
-    set_tagged(wires, node, "tagged", 1);
-    wires.run(300ms);
-    CHECK(heard(peer, has_any_value));
-  }
-}
-
-TEST_CASE("attributes: a hand-over to a peer of protocol 6 loses its hashes and their marks",
-          "[attributes]") {
-  const crdt::Outgoing hash{{}, crdt::BlockRef{crdt::Block::make("h", "v", false, "\x80")}};
-  const crdt::Outgoing plain{{}, crdt::BlockRef{crdt::Block::make("p", "v")}};
-  const Handover values{
-      .kind = HandoverKind::values, .marks = {false, true, false}, .records = {hash, plain, hash}};
-  const Message withheld = without_withheld_values(values, 6).value_or(Message{});
-  CHECK(std::get<Handover>(withheld).marks == std::vector{true});
-  CHECK(std::get<Handover>(withheld).records.at(0).block->key() == "p");
 }
 
 TEST_CASE("attributes: one node refreshes a value that all hold, and the others take its result",

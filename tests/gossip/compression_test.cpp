@@ -21,18 +21,4 @@ TEST_CASE("compression: a link is compressed only between regions, and if both e
   CHECK(a.logged("does not have the option compress") == (is_far && has_a && !has_b));
 }
 
-TEST_CASE("compression: a peer of an earlier protocol gets no compressed bytes, whatever its hello says",
-          "[handshake]") {
-  Wires wires;
-  auto& node = wires.add({.engine = {.compresses = true}});
-  Hello hello = hello_of(wires, node);
-  hello.version = GENERATE(5U, 6U, 7U);
-  hello.region = "far";
-  hello.compresses = true;
-  Wires::Stranger& peer = wires.stranger(node);
-  wires.say(peer, hello);
-  REQUIRE(node.engine->established(peer.link));
-  CHECK(node.engine->is_compressed(peer.link) == (hello.version == 7));
-}
-
 }  // namespace geolru::gossip

@@ -450,19 +450,6 @@ TEST_CASE("decide: calls beyond the limit are refused at once", "[decide]") {
   CHECK(region.third.engine->check().empty());
 }
 
-TEST_CASE("decide: a neighbour of protocol 6 gets none of the new messages, and is not waited for",
-          "[decide]") {
-  Wires wires;
-  Node& node = wires.add();
-  Wires::Stranger& old = wires.stranger(node);
-  Hello hello = hello_of(wires, node);
-  hello.version = protocol_version_of_deciders - 1;
-  wires.say(old, hello);
-  wires.run(500ms);
-  CHECK(node.member().decides(node.store->hash("k")));
-  CHECK_FALSE(heard(old, [](const Received& message) { return std::holds_alternative<Candidacy>(message); }));
-}
-
 TEST_CASE("confirm: a write is on every neighbour after one round trip", "[decide]") {
   Deciders region;
   const Stamp write = region.wires.set(region.third, "k", "v");

@@ -23,27 +23,25 @@ TEST_CASE("ended origins: all regions forget one whose goodbye says that it neve
   }
 }
 
-TEST_CASE("ended origins: an older peer that pushes for a forgotten one is told that nothing is missing",
+TEST_CASE("ended origins: a peer that pushes for a forgotten one is told that nothing is missing",
           "[stream]") {
   Wires wires;
   auto& node = wires.add();
-  Hello hello = hello_of(wires, node);
-  hello.version = 7;
-  Wires::Stranger& old = wires.stranger(node);
-  wires.say(old, hello);
+  Wires::Stranger& peer = wires.stranger(node);
+  wires.say(peer, hello_of(wires, node));
   const Origin ended{77};
   const Hlc last = Hlc::at(wires.wall(node));
-  wires.say(old, Members{.members = {{.origin = ended,
-                                      .stamp = last,
-                                      .lifetime = 60s,
-                                      .left = true,
-                                      .region = "r",
-                                      .never_wrote = true}}});
-  wires.say(old, Digest{.watermarks = {{ended, last}}, .begins = 1});
-  wires.say(old, Heartbeat{.stream = 1, .complete = true});
-  wires.say(old, Digest{.request = Request::report});
+  wires.say(peer, Members{.members = {{.origin = ended,
+                                       .stamp = last,
+                                       .lifetime = 60s,
+                                       .left = true,
+                                       .region = "r",
+                                       .never_wrote = true}}});
+  wires.say(peer, Digest{.watermarks = {{ended, last}}, .begins = 1});
+  wires.say(peer, Heartbeat{.stream = 1, .complete = true});
+  wires.say(peer, Digest{.request = Request::report});
   CHECK(crdt::find_stamp(node.engine->watermarks(), ended).is_zero());
-  CHECK(heard(old, [&](const Received& message) {
+  CHECK(heard(peer, [&](const Received& message) {
     const auto* digest = std::get_if<Digest>(&message);
     return digest != nullptr && crdt::find_stamp(digest->watermarks, ended) == last;
   }));

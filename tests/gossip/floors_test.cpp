@@ -181,7 +181,8 @@ TEST_CASE("danger: a catch-up is not ended if another writer's stub was dropped 
   auto& node = wires.add(setup);
   fill(wires, node);
   auto& peer = wires.stranger(node);
-  wires.say(peer, unpaced_hello_of(wires, node));
+  peer.sends_receipts = true;
+  wires.say(peer, hello_of(wires, node));
   wires.say(peer, Digest{.request = Request::catch_up});
   const WallMs wall = wires.wall(node);
   for (int i = 0; i < 100; ++i) {

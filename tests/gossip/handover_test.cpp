@@ -279,14 +279,13 @@ TEST_CASE("reads: both owners keep a key that only one of them reads, and both e
   }
 }
 
-TEST_CASE("reads: nothing is reported without new keys, or to a neighbour of protocol 7") {
-  const bool is_old = GENERATE(false, true), has_new_keys = GENERATE(false, true);
+TEST_CASE("reads: nothing is reported without new keys") {
+  const bool has_new_keys = GENERATE(false, true);
   Wires wires;
   Wires::Node& node = wires.add({.engine = {.copies = 1}});
   Hello hello = hello_of(wires, node);
   hello.region = "default";
   hello.capacity = node.store->options().capacity_bytes;
-  hello.version = is_old ? 7 : 8;
   const Wires::Stranger& owner = neighbour_of(wires, node, hello);
   for (std::size_t i = 0; i < 100; ++i) wires.set(node, FullRegion::key(i), "value");
   for (std::size_t i = 0; i < 100; ++i) {
@@ -294,7 +293,7 @@ TEST_CASE("reads: nothing is reported without new keys, or to a neighbour of pro
     wires.set(node, has_new_keys ? FullRegion::key(100 + i) : FullRegion::key(0), "value");
   }
   const auto is_report = [](const Received& message) { return std::holds_alternative<ReadReport>(message); };
-  CHECK(heard(owner, is_report) == (has_new_keys && !is_old));
+  CHECK(heard(owner, is_report) == has_new_keys);
 }
 
 TEST_CASE("handover: the most recently used values go first, large ones too") {
@@ -423,15 +422,6 @@ TEST_CASE("handover: a node that restarts with its identity gets its old share b
     CHECK(of_second != before);
     CHECK(of_third.size() > 5);
     CHECK(std::ranges::none_of(of_third, [&](std::size_t i) { return of_second.contains(i); }));
-  }
-  SECTION("a member of protocol 5 makes all count by their origins, and is sent no hand-over") {
-    Hello hello = hello_of(region.wires, second);
-    hello.version = 5;
-    const Wires::Stranger& old = neighbour_of(region.wires, second, hello);
-    CHECK(share_of(second) != before);
-    CHECK(region.drains(second));
-    CHECK_FALSE(
-        heard(old, [](const Received& each) { return std::holds_alternative<ReceivedHandover>(each); }));
   }
 }
 

@@ -102,13 +102,6 @@ inline Hello hello_of(const Wires& wires, const Wires::Node& node, Origin origin
           .seen_as = node.address()};
 }
 
-/// The greeting of a stranger that sends no receipts, so that its catch-up is not paced.
-inline Hello unpaced_hello_of(const Wires& wires, const Wires::Node& node, Origin origin = Origin{77}) {
-  Hello hello = hello_of(wires, node, origin);
-  hello.version = protocol_version_of_receipts - 1;
-  return hello;
-}
-
 /// Where a stranger writes what it then says.
 inline crdt::Store store_of(Origin origin) {
   return crdt::Store{{.capacity_bytes = 1 << 20, .max_ttl = hour, .hash_seed = crdt::cluster_seed("default")},

@@ -24,20 +24,15 @@ void leave(Wires& wires, Wires::Node& node) {
 
 }  // namespace
 
-TEST_CASE(
-    "early changes: a peer that has not asked to be caught up hears of writes, unless it speaks protocol 5",
-    "[stream]") {
-  const std::uint32_t version = GENERATE(5U, 6U);
+TEST_CASE("early changes: a peer that has not asked to be caught up hears of writes", "[stream]") {
   Wires wires;
   auto& node = wires.add();
   auto& peer = wires.stranger(node);
-  Hello hello = hello_of(wires, node);
-  hello.version = version;
-  wires.say(peer, hello);
+  wires.say(peer, hello_of(wires, node));
   wires.erase(node, "key");
   wires.run(500ms);
   const auto records = messages_in<ReceivedRecords>(peer.heard);
-  REQUIRE(records.size() == (version == 6 ? 1 : 0));
+  REQUIRE(records.size() == 1);
   for (const ReceivedRecords& each : records) {
     CHECK(each.early);
     CHECK(each.records.at(0).meta.hash == node.store->hash("key"));
@@ -60,19 +55,16 @@ TEST_CASE("early changes: one that is too far ahead is skipped, and no stream is
   CHECK(closed_at(node, Origin{77}).is_zero());
 }
 
-TEST_CASE("pacing: a catch-up waits for receipts, unless the peer speaks protocol 5", "[stream]") {
-  const std::uint32_t version = GENERATE(5U, 6U);
+TEST_CASE("pacing: a catch-up waits for receipts", "[stream]") {
   Wires wires;
   auto& node = wires.add(roomy());
   fill(wires, node);
   auto& peer = wires.stranger(node);
-  Hello hello = hello_of(wires, node);
-  hello.version = version;
-  wires.say(peer, hello);
+  wires.say(peer, hello_of(wires, node));
   wires.say(peer, Digest{.request = Request::catch_up});
   wires.run(1s);
-  if (version == 6) CHECK(node.stats().values_out == 2);
-  for (int i = 0; i < 30 && version == 6; ++i) {
+  CHECK(node.stats().values_out == 2);
+  for (int i = 0; i < 30; ++i) {
     wires.say(peer, Receipt{node.stats().bytes_out});
     wires.run(10ms);
   }

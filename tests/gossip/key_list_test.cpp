@@ -12,9 +12,8 @@ namespace {
 
 /// A node, and a scripted peer that it asks for keys.
 struct ListedPeer {
-  explicit ListedPeer(std::uint32_t version = protocol_version) {
-    Hello hello = hello_of(wires, node);
-    hello.version = version;
+  ListedPeer() {
+    const Hello hello = hello_of(wires, node);
     wires.say(peer, hello);
     wires.run(10ms);
     const PeerPosition from{hello.origin, "peer", 5};
@@ -79,12 +78,6 @@ TEST_CASE("key lists: a silent peer is asked again, and then left out and counte
   CHECK(listing.requests() == 2);
   CHECK(listing.poll_after(1500ms).value_or(PeerPages{}).left_out == 1);
   CHECK(listing.node.stats().scans_unanswered == 1);
-}
-
-TEST_CASE("key lists: a peer of protocol 6 is left out without a request", "[key lists]") {
-  ListedPeer listing{6};
-  CHECK(listing.poll_after(10ms).value_or(PeerPages{}).left_out == 1);
-  CHECK(listing.requests() == 0);
 }
 
 TEST_CASE("key lists: only a page that advances counts", "[key lists]") {

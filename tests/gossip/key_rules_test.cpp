@@ -263,14 +263,14 @@ TEST_CASE_METHOD(ForgottenSession, "sessions: the later of two saves of a forgot
   check_after_heal("later");
 }
 
-TEST_CASE_METHOD(ForgottenSession, "sessions: beside an older member, a forgotten session's save is a login",
+TEST_CASE_METHOD(ForgottenSession,
+                 "sessions: beside a member of unknown release, a forgotten session's save is no login",
                  "[rules]") {
-  const bool is_older = GENERATE(true, false), is_long_absent = GENERATE(true, false);
-  CAPTURE(is_older, is_long_absent);
+  const bool is_long_absent = GENERATE(true, false);
+  CAPTURE(is_long_absent);
   forget_after_reads_at({&eu});
   Member member{.origin = Origin{78}, .stamp = Hlc::at(wires.wall(eu.member)), .lifetime = 60s};
   member.region = is_long_absent ? "us" : "eu";
-  member.version = is_older ? protocol_version_of_read_sessions - 1 : protocol_version_of_read_sessions;
   Wires::Stranger& relay = wires.stranger(eu.member);
   wires.say(relay, hello_of(wires, eu.member));
   wires.say(relay, Members{.members = {member}});
@@ -278,7 +278,7 @@ TEST_CASE_METHOD(ForgottenSession, "sessions: beside an older member, a forgotte
   wires.erase(us.member, "session");
   wires.run(10s);
   save(eu, "saved");
-  check_after_heal(is_older ? "saved" : "-");
+  check_after_heal("-");
 }
 
 TEST_CASE_METHOD(ForgottenSession, "sessions: a follower's set after a miss is a login", "[rules]") {

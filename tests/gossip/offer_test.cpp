@@ -30,7 +30,8 @@ struct Left {
 
   Wires::Stranger& peer(Origin origin, Ms ahead = Ms{0}) {
     auto& peer = wires.stranger(node);
-    Hello hello = unpaced_hello_of(wires, node, origin);
+    peer.sends_receipts = true;
+    Hello hello = hello_of(wires, node, origin);
     hello.wall += ahead;
     wires.say(peer, hello);
     return peer;

@@ -53,32 +53,4 @@ TEST_CASE("packing: a lone write enters another region with at most 96 bytes bey
   CHECK(wires.get(reader, "key") == std::string(100, 'x'));
 }
 
-TEST_CASE("packing: a peer of an earlier protocol gets no packed records, also beside one that does",
-          "[stream]") {
-  Wires wires;
-  auto& node = wires.add();
-  std::vector<Wires::Stranger*> peers;
-  for (const std::uint32_t version : {7U, 6U, 5U, 7U}) {
-    Hello hello = hello_of(wires, node, Origin{70 + peers.size()});
-    hello.version = version;
-    hello.region = "far" + std::to_string(peers.size());
-    hello.member_stamp = Hlc::at(wires.wall(node));
-    hello.lifetime = 300s;
-    peers.push_back(&wires.stranger(node));
-    wires.say(*peers.back(), hello);
-    wires.say(*peers.back(), Digest{.request = Request::catch_up});
-  }
-  wires.run(500ms);
-  for (Wires::Stranger* peer : peers) peer->heard.clear();
-  wires.set(node, "key", "value");
-  std::vector<bool> are_packed;
-  for (const Wires::Stranger* peer : peers) {
-    for (const Frame& frame : peer->heard) {
-      if (std::holds_alternative<ReceivedRecords>(decoded(frame)))
-        are_packed.push_back(is_packed_frame(frame));
-    }
-  }
-  CHECK(are_packed == std::vector{true, false, false, true});
-}
-
 }  // namespace geolru::gossip

@@ -256,7 +256,7 @@ TEST_CASE("refusal: the heartbeat that shows a corrected clock releases what is 
   Wires wires;
   auto& node = wires.add();
   auto& peer = wires.stranger(node);
-  wires.say(peer, unpaced_hello_of(wires, node));
+  wires.say(peer, hello_of(wires, node));
   wires.say(peer, Digest{.request = Request::catch_up});
   const auto show_clock = [&](Ms error) {
     const auto ping = static_cast<std::uint64_t>(wires.steady.time_since_epoch().count());

@@ -17,16 +17,15 @@ struct FarReader {
   }
   explicit FarReader(std::size_t ring_events = 4'096) : writer{wires.add(with_rings(ring_events))} {}
 
-  void greet(std::uint32_t version = protocol_version, Origin origin = Origin{77}) {
+  void greet(Origin origin = Origin{77}) {
     peer = &wires.stranger(writer);
     Hello hello = hello_of(wires, writer, origin);
     hello.region = "far";
-    hello.version = version;
     wires.say(*peer, hello);
   }
-  void link(std::uint32_t version = protocol_version) {
-    greet(version);
-    wires.say(*peer, Digest{.request = Request::catch_up, .replays = version >= protocol_version_of_replays});
+  void link() {
+    greet();
+    wires.say(*peer, Digest{.request = Request::catch_up, .replays = true});
   }
   void write_pages() {
     for (int i = 0; i < pages; ++i) wires.set(writer, "page" + std::to_string(i), bulk);
@@ -236,18 +235,16 @@ TEST_CASE("lanes: erases, sessions and small values overtake a late stream, and 
   CHECK(far.writer.stats().catch_ups == 1);
 }
 
-TEST_CASE("lanes: an erase that a bulk value has replaced travels early as a stub, to protocol 10",
-          "[stream]") {
-  const std::uint32_t version = GENERATE(9U, 10U);
+TEST_CASE("lanes: an erase that a bulk value has replaced travels early as a stub", "[stream]") {
   FarReader far;
-  far.link(version);
+  far.link();
   far.write_pages();
   far.wires.erase(far.writer, "key");
   far.wires.set(far.writer, "key", far.bulk);
   far.wires.run(500ms);
-  CHECK(far.sent("key") == (version == 10 ? "s" : ""));
+  CHECK(far.sent("key") == "s");
   far.read_all();
-  CHECK(far.sent("key") == (version == 10 ? "sv" : "v"));
+  CHECK(far.sent("key") == "sv");
 }
 
 TEST_CASE("replay: it sends the erases of a cut first, and only keys that its sender wrote", "[stream]") {
@@ -270,30 +267,26 @@ TEST_CASE("replay: it sends the erases of a cut first, and only keys that its se
   CHECK(far.sent("theirs").empty());
 }
 
-TEST_CASE("replay: it raises only its sender's watermark, and only protocol 10 is asked for one",
-          "[stream]") {
-  const std::uint32_t version = GENERATE(9U, 10U);
+TEST_CASE("replay: it raises only its sender's watermark", "[stream]") {
   TwoRegions cluster{1};
   Wires& wires = cluster.wires;
   auto& relay = *cluster.us[0];
   auto& peer = wires.stranger(relay);
   Hello hello = hello_of(wires, relay);
   hello.region = "eu";
-  hello.version = version;
   wires.say(peer, hello);
   wires.say(peer, Digest{.role = Role::ingress});
-  const bool is_replay = heard(peer, [](const Received& message) {
+  REQUIRE(heard(peer, [](const Received& message) {
     return std::holds_alternative<Digest>(message) && std::get<Digest>(message).replays;
-  });
-  REQUIRE(is_replay == (version == 10));
+  }));
   const Hlc stamp = Hlc::at(wires.wall(relay));
   wires.say(peer, Digest{.watermarks = {{Origin{77}, stamp}, {Origin{78}, stamp}},
                          .role = Role::ingress,
                          .begins = 1,
-                         .replays = is_replay});
+                         .replays = true});
   wires.say(peer, Heartbeat{.stream = 1, .complete = true, .wall = wires.wall(relay)});
   CHECK(closed_at(relay, Origin{77}) == stamp);
-  CHECK(closed_at(relay, Origin{78}).is_zero() == is_replay);
+  CHECK(closed_at(relay, Origin{78}).is_zero());
 }
 
 TEST_CASE("lanes: while a relay awaits its region's scan, small values get only a share of that scan",
@@ -339,7 +332,7 @@ TEST_CASE("scan: one that brings nothing holds up no other, although its sender 
   Wires::Stranger& stuck = *far.peer;
   wires.say(stuck, Digest{.role = Role::ingress});
   wires.say(stuck, Digest{.role = Role::ingress, .begins = 1});
-  far.greet(protocol_version, Origin{78});
+  far.greet(Origin{78});
   wires.say(*far.peer, Digest{.role = Role::ingress});
   const auto is_other_asked_within = [&](Ms time) {
     for (; time > 0ms; time -= 500ms) {

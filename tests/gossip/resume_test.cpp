@@ -251,7 +251,8 @@ TEST_CASE("catch-up: its last records tell no mark, since its end is behind them
   auto& a = wires.add(sharded());
   wires.set(a, "k", "v");
   auto& stranger = wires.stranger(a);
-  wires.say(stranger, unpaced_hello_of(wires, a));
+  stranger.sends_receipts = true;
+  wires.say(stranger, hello_of(wires, a));
   const auto marks_after = [&](Digest ask) {
     stranger.heard.clear();
     wires.say(stranger, ask);

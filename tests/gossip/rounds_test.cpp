@@ -151,55 +151,18 @@ struct WithPeer {
   Wires::Stranger& peer = wires.stranger(node);
   crdt::KeyHash hash = node.store->hash("k");
 
-  WithPeer(std::uint32_t version, bool peer_owns) {
+  explicit WithPeer(bool peer_owns) {
     Hello hello = hello_of(wires, node);
-    hello.version = version;
     hello.capacity = peer_owns ? std::uint64_t{1} << 50 : 1;
     wires.say(peer, hello);
     wires.run(600ms);
   }
-  /// Returns the kinds of the claims that the peer has received, and checks that protocol 5 has all that they say.
-  std::vector<Claim::Kind> kinds_of_protocol_5() {
-    std::vector<Claim::Kind> kinds;
-    for (const Frame& frame : peer.heard) {
-      const Received message = decoded(frame);
-      const auto* claim = std::get_if<ReceivedClaim>(&message);
-      if (claim == nullptr) continue;
-      CHECK((claim->ticket == 0 && claim->round_ticket == 0 && claim->lease == 0 &&
-             claim->result == Kind::none));
-      kinds.push_back(claim->kind);
-    }
-    return kinds;
-  }
 };
-
-LoadResult any_result() {
-  const Kind kind = GENERATE(Kind::nothing, Kind::failed, Kind::value);
-  return kind == Kind::value ? LoadResult::of("overtaken") : LoadResult{.kind = kind};
-}
 
 }  // namespace
 
-TEST_CASE("rounds: an owner of protocol 5 is sent no ticket and no result", "[gossip]") {
-  WithPeer old{5, true};
-  old.wires.claim(old.node, "k");
-  old.wires.say(old.peer, Claim{.hash = old.hash, .kind = Claim::Kind::granted});
-  old.wires.end_claim(old.node, "k", any_result());
-  old.wires.run(5ms);
-  CHECK(old.kinds_of_protocol_5() == std::vector{Claim::Kind::ask, Claim::Kind::ends});
-}
-
-TEST_CASE("rounds: a waiting node of protocol 5 gets the lease instead of a result", "[gossip]") {
-  WithPeer old{5, false};
-  old.wires.claim(old.node, "k");
-  old.wires.say(old.peer, Claim{.hash = old.hash, .kind = Claim::Kind::ask});
-  old.wires.end_claim(old.node, "k", any_result());
-  old.wires.run(5ms);
-  CHECK(old.kinds_of_protocol_5() == std::vector{Claim::Kind::queued, Claim::Kind::granted});
-}
-
 TEST_CASE("rounds: a repeated grant for an earlier claim is not taken for a new lease", "[gossip]") {
-  WithPeer with{protocol_version, true};
+  WithPeer with{true};
   const Claim grant{.hash = with.hash, .kind = Claim::Kind::granted, .ticket = 1, .lease = 1};
   with.wires.claim(with.node, "k");
   with.wires.say(with.peer, grant);
@@ -210,7 +173,7 @@ TEST_CASE("rounds: a repeated grant for an earlier claim is not taken for a new 
 }
 
 TEST_CASE("rounds: the result of a load under another lease is not shared", "[gossip]") {
-  WithPeer with{protocol_version, false};
+  WithPeer with{false};
   with.wires.claim(with.node, "k");
   with.wires.say(with.peer, Claim{.hash = with.hash, .kind = Claim::Kind::ask, .ticket = 1});
   with.wires.end_claim(with.node, "k");  // The peer now holds the second lease.

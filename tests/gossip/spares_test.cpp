@@ -123,21 +123,6 @@ TEST_CASE("spares: no write is safe without a live neighbour", "[gossip]") {
   CHECK_FALSE(region.waits_for(region.wires.set(region.writer(), "key", "value"), 5s));
 }
 
-TEST_CASE("spares: a neighbour of protocol 6 is offered none", "[gossip]") {
-  Wires wires;
-  auto& node = wires.add();
-  Hello hello = hello_of(wires, node);
-  hello.version = protocol_version_of_spares - 1;
-  auto& old = wires.stranger(node);
-  wires.say(old, hello);
-  const Stamp write = wires.set(node, "key", "value");
-  wires.say(old, Heartbeat{.acknowledged = {{write.origin, write.hlc}}});
-  CHECK(wires.wait(node, {write, Wait::Goal::acknowledged, {.neighbours = 1}}) == true);
-  wires.run(1s);
-  CHECK_FALSE(
-      heard(old, [](const Received& each) { return std::holds_alternative<ReceivedHandover>(each); }));
-}
-
 TEST_CASE("spares: a wait covers a bounded number of earlier writes", "[gossip][slow]") {
   SpareRegion region;
   region.crowd();

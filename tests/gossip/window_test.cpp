@@ -26,7 +26,8 @@ std::size_t unsent(const Wires::Node& node) {
 Wires::Stranger& reader(Wires& wires, Wires::Node& node, std::uint64_t number) {
   Wires::Stranger& peer = wires.stranger(node);
   peer.reads = false;
-  Hello hello = unpaced_hello_of(wires, node, Origin{number});
+  peer.sends_receipts = true;
+  Hello hello = hello_of(wires, node, Origin{number});
   hello.name = "reader" + std::to_string(number);
   wires.say(peer, hello);
   wires.say(peer, Digest{.request = Request::catch_up});

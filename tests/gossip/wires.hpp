@@ -86,6 +86,9 @@ class Wires {
     std::vector<Frame> heard;
     bool hung_up = false;
     bool reads = true;
+    /// It confirms all records at once, even before it reads them, so that only the send window limits a catch-up.
+    bool sends_receipts = false;
+    std::uint64_t bytes_heard = 0;
   };
 
   Ms latency{1};
@@ -363,6 +366,11 @@ class Wires {
     node.frames_that_may_wait += send.may_wait ? 1 : 0;
     if (Stranger* stranger = find_stranger(node, send.link)) {
       stranger->heard.push_back(send.frame);
+      stranger->bytes_heard += send.frame->size();
+      if (stranger->sends_receipts && carries_registers(payload_of(send.frame))) {
+        const Frame receipt = encode(Receipt{stranger->bytes_heard});
+        node.engine->receive(now(node), send.link, payload_of(receipt));
+      }
       if (!stranger->reads) return;
       const std::size_t bytes = send.frame->size();
       after(0ms, [this, &node, link = send.link, bytes] {

@@ -78,24 +78,6 @@ TEST_CASE("zones: the members of a zone with more than its share of the capacity
   CHECK_FALSE(region.members.back()->logged("of the region's capacity"));
 }
 
-TEST_CASE("zones: they are ignored while a neighbour of protocol 8 is linked", "[zones]") {
-  const std::uint32_t version = GENERATE(8U, protocol_version);
-  Zoned region{"aab"};
-  Wires::Node& node = *region.members[2];
-  Wires::Stranger& neighbour = region.wires.stranger(node);
-  Hello hello = hello_of(region.wires, node);
-  hello.version = version;
-  hello.zone = "a";
-  hello.capacity = node.store->options().capacity_bytes;
-  region.wires.say(neighbour, hello);
-  for (int i = 0; i < 40; ++i) region.wires.set(*region.members[0], std::to_string(i), "v");
-  region.wires.run(500ms);
-  int copies = 0;
-  node.store->for_each([&](const crdt::Outgoing& held) { copies += held.block->is_unowned() ? 1 : 0; });
-  // With zones, the only member of "b" owns every key.
-  CHECK((copies != 0) == (version == 8));
-}
-
 TEST_CASE("zones: names that differ only by case are reported", "[zones]") {
   Zoned region{"aA"};
   CHECK(region.members[0]->logged("count as two zones"));

@@ -1,18 +1,16 @@
 #!/usr/bin/env python3
 """tests/model/tags.py [SEEDS]: random histories show what each rule of tags is for.
 
-Three nodes, one of them of protocol 5, write tagged values and erase tags. They exchange writes by catch-ups.
+Three nodes write tagged values and erase tags. They exchange writes by catch-ups.
 They forget stubs at random, which raises their GC horizons, and a node that is behind a horizon resyncs. One
 promise is checked after every step:
 
   A node whose watermark covers the erase of a tag serves no older value with that tag.
 
-The rules are those of crdt/shard/erased_tags.hpp and gossip/wire/withhold.hpp. Each is taken out in turn:
+The rules are those of crdt/shard/erased_tags.hpp. Each is taken out in turn:
 
-  register  the erase is an ordinary stub under a reserved hash, so nodes of protocol 5 store and relay it
   fold      a row that leaves the full table of erased tags folds into a cell, which keeps a maximum
   withhold  a node neither sends nor confirms a value that it would not serve
-  stubs     a node of protocol 5 gets only the stub of a tagged value
 
 The exit status is 1 if the rules together break the promise, or if the promise holds without one of them.
 """
@@ -20,7 +18,7 @@ import random
 import sys
 from dataclasses import dataclass
 
-RULES = ("register", "fold", "withhold", "stubs")
+RULES = ("fold", "withhold")
 KEYS, TAGS, ROWS, CELLS = 3, 4, 2, 2
 STEPS = 60
 
@@ -35,8 +33,8 @@ class Write:
 
 
 class Node:
-    def __init__(self, number: int, is_old: bool, rules: frozenset[str]) -> None:
-        self.number, self.is_old, self.rules = number, is_old, rules
+    def __init__(self, number: int, rules: frozenset[str]) -> None:
+        self.number, self.rules = number, rules
         self.slots: dict[str, Write] = {}
         self.values: set[str] = set()  # The slots that have their value. The others are stubs.
         self.watermarks: dict[int, int] = {}
@@ -57,10 +55,8 @@ class Node:
         return write.slot in self.values and all(stamp < write.stamp for stamp in erased)
 
     def merge(self, write: Write, has_value: bool) -> None:
-        if write.erases is not None and not self.is_old:
+        if write.erases is not None:
             self.note_erase(write.erases, write.stamp)
-        if write.erases is not None and self.is_old and "register" not in self.rules:
-            return  # An old node skips a kind of message that it does not know.
         held = self.slots.get(write.slot)
         if held is None or held.stamp < write.stamp:
             self.slots[write.slot] = write
@@ -78,9 +74,7 @@ class Node:
         missed = (at for origin, at in self.horizons.items() if at > peer.watermarks.get(origin, 0))
         return max(missed, default=0)
 
-    def offers(self, write: Write, peer: "Node") -> bool:
-        if write.tags and peer.is_old and "stubs" in self.rules:
-            return False
+    def offers(self, write: Write) -> bool:
         return self.serves(write) if "withhold" in self.rules else write.slot in self.values
 
 
@@ -90,7 +84,7 @@ def catch_up(sender: Node, receiver: Node) -> None:
     distrusted = max(receiver.unsafe_for(sender), sender.unsafe_for(sender))
     confirmed = set()
     for write in list(sender.slots.values()):
-        has_value = sender.offers(write, receiver) and write.stamp > distrusted
+        has_value = sender.offers(write) and write.stamp > distrusted
         receiver.merge(write, has_value)
         if has_value:
             confirmed.add(write)
@@ -111,7 +105,7 @@ def is_stale(node: Node, erases: list[Write]) -> bool:
 
 def breaks(seed: int, rules: frozenset[str]) -> bool:
     r = random.Random(seed)
-    nodes = [Node(number, number == 2, rules) for number in range(3)]
+    nodes = [Node(number, rules) for number in range(3)]
     erases: list[Write] = []
     for now in range(1, STEPS):
         node, other = r.sample(nodes, 2)
@@ -123,9 +117,9 @@ def breaks(seed: int, rules: frozenset[str]) -> bool:
             if stubs:
                 node.forget(r.choice(stubs))
         else:
-            tags = () if node.is_old else tuple(r.sample(range(TAGS), r.choice([1, 2])))
+            tags = tuple(r.sample(range(TAGS), r.choice([1, 2])))
             write = Write(now, node.number, f"key {r.randrange(KEYS)}", tags)
-            if tags and draw < 0.75:
+            if draw < 0.75:
                 write = Write(now, node.number, f"tag {tags[0]}", erases=tags[0])
                 erases.append(write)
             node.merge(write, write.erases is None)

@@ -2,7 +2,7 @@
 """tests/model/touch.py: why a touch can beat an erase that ties with its value, and a first TTL's step.
 
 A record has one origin. That origin breaks ties between versions, and it names the log whose watermark covers
-the record. Nodes of protocol 5 rely on both. So a touch of another node's value has three possible forms:
+the record. Nodes rely on both. So a touch of another node's value has three possible forms:
 
   same    the held record with the new TTL; of equal versions and stamps, the longer TTL wins
   tied    a record of the toucher's log, with the time of the held version
@@ -15,7 +15,7 @@ all nodes catch up with each other. These promises are checked:
   erase     the touch does not beat an erase that beats the value
   agree     all nodes end with the same expiry
   applies   without an erase, that expiry is the one that the touch asked for
-  identity  no node gets a new record of its own origin, which makes protocol 5 start a new incarnation
+  identity  no node gets a new record of its own origin, which makes it start a new incarnation
 
 A second model shows how far the amendment that gives a counter its first TTL must go. Its promises are:
 

@@ -90,6 +90,4 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "!member->left && up_to >= write.hlc", "!member->left"),
     ("acknowledgements: an invented write causes no reports", REPORTS,
      "if (message.awaited > store_.clock().last()) return;", ""),
-    ("acknowledgements: older neighbours are not asked", REPORTS,
-     " && link.peer().version >= protocol_version_of_acknowledgements", ""),
 ]

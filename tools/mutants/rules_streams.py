@@ -246,8 +246,6 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "  catch_up.early_scan = catch_up.scan;\n", ""),
     ("lanes: a stream that its rings overrun goes on", "gossip/replication/streams/sender.cpp",
      "if (!catch_ups_.begin_refill(link))", "if (true)"),
-    ("lanes: only protocol 10 gets a stub ahead of its value", "crdt/shard/shard_reader.cpp",
-     "return was_erased && lane.sends_stubs;", "return was_erased;"),
     ("lanes: the small values of a waiting writer need an allowance",
      "gossip/replication/streams/overtaking_change_tracker.cpp",
      "states_[link].allowance > 0 ? early_lane(link) : urgent_lane(link)", "early_lane(link)"),

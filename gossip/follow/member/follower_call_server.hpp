@@ -87,7 +87,7 @@ class FollowerCallServer : Component {
   [[nodiscard]] crdt::Meta erase_for(Now now, const Follower& follower, crdt::KeyHash hash);
   [[nodiscard]] bool await_confirmation(Now now, Follower& follower, CallId id, Stamp stamp,
                                         bool is_large = false);
-  void read(Now now, const Follower& follower, const FollowerCall& call, std::uint64_t number);
+  void read(Now now, const FollowerCall& call, std::uint64_t number);
   void answer(Now now, std::uint64_t number, Outcome outcome);
   void answer_with_value(Now now, std::uint64_t number, Outcome outcome = Outcome::kept,
                          const crdt::Outgoing& found = {});

@@ -29,7 +29,6 @@ class MemberSideFollowerLinks : Component {
     Origin origin{};
     EscapedLogText name;  ///< With its address, for the log.
     std::string bare_name;
-    std::uint32_t version = 0;         ///< The protocol version of the link.
     Ms longest_ttl{};                  ///< The follower rejects a record with a longer TTL.
     SteadyMs heard_at{}, framed_at{};  ///< When the last byte and the last whole message arrived.
     SteadyMs told_at{}, heartbeat_at{}, dismissed_at{};

@@ -51,8 +51,7 @@ class HandoverReceiver : Component {
     std::vector<crdt::KeyHash> large;  // The large values of the previous offer that are still arriving.
   };
 
-  [[nodiscard]] bool wants(Now now, const crdt::Meta& offered, bool is_given_up,
-                           std::optional<unsigned> band);
+  [[nodiscard]] bool wants(Now now, const crdt::Meta& offered, bool is_given_up, unsigned band);
   [[nodiscard]] bool is_kept_copy(crdt::KeyHash hash) const;
   [[nodiscard]] bool has_room_for(crdt::KeyHash hash);
   [[nodiscard]] bool awaits_link(Now now, const Member& member) const;

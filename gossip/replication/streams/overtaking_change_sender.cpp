@@ -33,7 +33,7 @@ bool OvertakingChangeSender::send_pass(Now now, Link& link) {
       std::erase_if(batch.records,
                     [&](const crdt::Outgoing& each) { return each.meta.stamp.hlc > *admitted; });
     }
-    std::erase_if(batch.records, delayed_.goes_in_chunks_first(link));  // Only a stream can carry them.
+    std::erase_if(batch.records, delayed_.goes_in_chunks_first());  // Only a stream can carry them.
     if (batch.records.empty()) continue;
     const Frame frame = writer_.encode(link, batch.records, {.early = !in_stream});
     writer_.send_frame(now, link, frame, batch.records, early);

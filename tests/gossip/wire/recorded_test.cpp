@@ -37,18 +37,6 @@ TEST_CASE("recorded: every message of every protocol version that is spoken is u
   }
 }
 
-TEST_CASE("recorded: a greeting of protocol version 5 says what it said", "[wire]") {
-  const auto frames = recorded(5);
-  REQUIRE(!frames.empty());
-  const auto decoded = decode(frames.front().payload(), samples::rules);
-  const Hello& hello = std::get<Hello>(std::get<Received>(decoded));
-  CHECK(hello.version_lowest == 4);
-  Hello expected = samples::hello();
-  expected.version = 5;
-  expected.version_lowest = 4;
-  CHECK(samples::Text{Message{hello}}.str() == samples::Text{Message{expected}}.str());
-}
-
 TEST_CASE("recorded: this version says what is recorded of it", "[wire]") {
   const auto frames = recorded(protocol_version);
   const auto all = samples::all();

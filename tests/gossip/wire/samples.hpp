@@ -55,6 +55,7 @@ inline Hello hello() {
           .lifetime = std::chrono::hours{1},
           .began = WallMs{Ms{1'600'000'000'123}},
           .origins_hash = 0xfedcba9876543210,
+          .version_lowest = 5,
           .capacity = 0x1'0000'0000};
 }
 
