@@ -59,7 +59,6 @@ nav:
       - Diagnostics: operations/diagnostics.md
       - When something fails: operations/failures.md
       - Restarts and upgrades: operations/upgrades.md
-      - Releases 0.1 to 0.4: operations/early-releases.md
   - Reference:
       - Options: reference/options.md
       - Calls in a cluster: reference/calls.md
