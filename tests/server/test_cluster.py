@@ -51,6 +51,21 @@ def test_flushdb_in_database_zero_removes_evicted_keys_and_spares_the_sessions_o
     eventually(lambda: "database 0 was flushed" in servers[1].log())
 
 
+def test_flushdb_spares_the_other_databases_after_a_restart_without_the_other_region(world):
+    folder = world.folder / "eu"
+    flags = ["--region", "eu", "--listen", "127.0.0.1:0", "--snapshot-dir", folder, "--connect-timeout", "1s"]
+    server = world.start(*flags)
+    far = world.start("--region", "america", "--listen", "127.0.0.1:0", "--seed", server.node_address())
+    eventually(lambda: (folder / "members").exists() and b"america" in (folder / "members").read_bytes())
+    for each in (server, far):
+        each.kill()
+    client = world.start(*flags).connect(3)
+    eventually(lambda: "region_behind" in str(client("GEOLRU.HEALTH")))
+    client.pipeline([["SELECT", 2], ["SET", "ada", "cart"], ["SELECT", 0], ["SET", "page", "old"]])
+    client("FLUSHDB")
+    assert client.pipeline([["GET", "page"], ["SELECT", 2], ["GET", "ada"]]) == [None, "OK", b"cart"]
+
+
 def test_wait_for_a_write_that_a_neighbour_decided_needs_no_anti_entropy(world):
     flags = ("--gossip-interval", "1h", "--fetch-timeout", "20s")
     near = world.start_region(3, *flags)
