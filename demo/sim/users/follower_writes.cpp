@@ -86,8 +86,10 @@ void FollowerWrites::decided(NodeId node, const gossip::Output& output) {
 void FollowerWrites::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
   if (const auto* message = std::get_if<gossip::FollowerCall>(received)) {
     const auto call = calls_.find(message->id);
-    if (call == calls_.end() && !is<gossip::forwarded::Loaded>(message->forwarded)) return;
-    forwarded_ = {from, to, call == calls_.end() ? nullptr : &call->second, false};
+    // An erase that no user has called is judged like a repetition.
+    const bool is_repetition = call == calls_.end() && is<gossip::forwarded::Erase>(message->forwarded);
+    if (call == calls_.end() && !is_repetition && !is<gossip::forwarded::Loaded>(message->forwarded)) return;
+    forwarded_ = {from, to, call == calls_.end() ? nullptr : &call->second, is_repetition};
     clock_before_ = world_.store(to).clock().last();
   } else if (std::get_if<gossip::ReceivedRepetition>(received) != nullptr) {
     forwarded_ = {from, to, nullptr, true};
