@@ -265,7 +265,7 @@ TEST_CASE("catch-up: its last records tell no mark, since its end is behind them
     return has_mark;
   };
   CHECK(marks_after({.request = Request::catch_up, .role = Role::member}) == std::vector{false});
-  for (int i = 0; i < 3; ++i) wires.set(a, "v" + std::to_string(i), std::string(40'000, 'x'));
+  for (int i = 0; i < 2; ++i) wires.set(a, "v" + std::to_string(i), std::string(10'000, 'x'));
   CHECK(marks_after({.request = Request::catch_up, .role = Role::member}) == std::vector{true, false});
 }
 

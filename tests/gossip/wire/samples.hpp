@@ -207,6 +207,7 @@ inline std::vector<Message> all() {
       Members{.members = {{.origin = origin(3), .stamp = hlc(1), .left = true, .returns = true}}},
       Hello{.max_ttl = Ms{1},
             .origin = origin(1),
+            .version_lowest = 5,
             .zone = "eu-west-1a",
             .other_max_ttl = Ms{2},
             .key_rules = 3},
