@@ -100,6 +100,13 @@ TEST_CASE("trace: cells beyond the header get a warning", "[sim]") {
   CHECK_THAT(trace.warnings.front(), ContainsSubstring("more cells than its header: line 3 and 1 more"));
 }
 
+TEST_CASE("trace: rows that seem to have columns below the header key get a warning", "[sim]") {
+  const Trace trace = Trace::parse("key\na,30,60,0\na,30,60,15\n");
+  CHECK(trace.keys == Keys{"a,30,60,0", "a,30,60,15"});
+  REQUIRE(trace.warnings.size() == 1);
+  CHECK_THAT(trace.warnings.front(), ContainsSubstring("each whole line is a key"));
+}
+
 TEST_CASE("trace: a file that cannot be read names the line and the cause", "[sim]") {
   const std::vector<std::pair<std::string, std::string>> cases{
       {"# nothing\n", "no requests"},
@@ -237,6 +244,14 @@ TEST_CASE("trace: a comment that mentions columns is not a header", "[sim]") {
       CHECK(trace.requests == clean_requests);
       CHECK(trace.warnings.empty());
     }
+  }
+}
+
+TEST_CASE("trace: a header may begin with a number sign and contain spaces", "[sim]") {
+  for (const char* content : {"#id key size ttl\n0 47 30 7\n1 47 30 7\n", "#id key\n0 47\n1 47\n",
+                              "#,Key,Size,Client ID\n0,47,30,c\n1,47,30,c\n", "#seq, key\n0, 47\n1, 47\n"}) {
+    CAPTURE(content);
+    CHECK(Trace::parse(content).keys == Keys{"47"});
   }
 }
 

@@ -85,10 +85,15 @@ bool has_default_order(const Fields& header) {
   return std::ranges::count_if(header, names_default_column) >= 2;
 }
 
-/// Returns true for a line such as "#sorted by key". Only TraceForm::of_comments() may find a header in such a line.
-bool is_worded_comment(std::string_view line) {
-  line = text::trim(line);
-  return line.starts_with('#') && line.find(' ') != std::string_view::npos;
+/// Returns true if the first line is one such as "#sorted by key", in which only TraceForm::of_comments() may find a
+/// header. A header such as "#id key" has as many cells as the next row, and is no sentence of unknown words.
+bool is_worded_comment(std::span<const std::string_view> lines, const Dialect& dialect) {
+  const std::string_view line = text::trim(lines.front());
+  if (!line.starts_with('#') || line.find(' ') == std::string_view::npos) return false;
+  const Fields names = split_fields(line, dialect);
+  const bool is_spaced = dialect.separators.find(' ') != std::string_view::npos;
+  if (is_spaced && 2 * std::ranges::count_if(names, find_column) < std::ssize(names)) return true;
+  return lines.size() == 1 || split_fields(lines[1], dialect).size() != names.size();
 }
 
 /// A line that is a header in one dialect.
@@ -101,7 +106,6 @@ struct HeaderCandidate {
 /// line too, and no request may precede the line.
 std::optional<HeaderCandidate> header_at(std::span<const std::string_view> lines, std::size_t at) {
   std::optional<HeaderCandidate> best;
-  if (is_worded_comment(lines[at])) return best;
   for (const Dialect& dialect : dialects) {
     const auto is_request = [&](std::string_view line) {
       const Fields cells = split_fields(line, dialect);
@@ -110,6 +114,7 @@ std::optional<HeaderCandidate> header_at(std::span<const std::string_view> lines
     const auto has_separator = [&](std::string_view line) {
       return line.find_first_of(dialect.separators) != std::string_view::npos;
     };
+    if (is_worded_comment(lines.subspan(at), dialect)) continue;
     // The request "key a,30" would pass for a header if spaces separated its cells.
     if (is_request(lines[at])) return std::nullopt;
     const Fields names = split_fields(lines[at], dialect);
@@ -160,6 +165,16 @@ Dialect dialect_of_rows(const std::vector<std::string_view>& lines) {
     }
   }
   return best;
+}
+
+/// Returns true if some separator would split most of these rows' first cells into a key and numbers.
+bool keys_seem_to_have_columns(const std::vector<Fields>& rows) {
+  return std::ranges::any_of(dialects, [&](const Dialect& dialect) {
+    const auto has_columns = [&](const Fields& row) {
+      return !row.empty() && has_numerals(split_fields(row[0], dialect));
+    };
+    return 2 * std::ranges::count_if(rows, has_columns) > std::ssize(rows);
+  });
 }
 
 /// The header decides the dialect. The rows decide only in a file without a header.
@@ -294,6 +309,11 @@ Layout Layout::of_header(const Fields& header, const std::vector<Fields>& rows) 
   if (layout.field[key_column] == absent)
     throw std::invalid_argument(
         "no column has the keys; name the columns key, size, ttl, t_ms, region and op");
+  if (header.size() == 1 && keys_seem_to_have_columns(rows)) {
+    layout.warnings.emplace_back(
+        "the trace's header names only the key, so each whole line is a key; if the numbers in the lines are "
+        "columns, name them too");
+  }
   return layout;
 }
 
@@ -305,7 +325,7 @@ TraceForm TraceForm::detect(const std::vector<std::string_view>& lines) {
   for (auto row = form.rows.begin(); row != form.rows.end(); ++row) {
     if (row->size() > 1 && is_numeral((*row)[1])) break;
     if (!is_header(*row) || (row->size() == 1 && row != form.rows.begin())) continue;
-    if (is_worded_comment(lines[row - form.rows.begin()])) continue;
+    if (is_worded_comment(std::span{lines}.subspan(row - form.rows.begin()), form.dialect)) continue;
     const bool is_closing_comment = row + 1 == form.rows.end() && row->front().starts_with('#');
     if (is_closing_comment || begins_with_title({row, form.rows.end()})) continue;
     form.header = *row;
