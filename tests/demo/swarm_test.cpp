@@ -209,7 +209,7 @@ TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[s
 TEST_CASE("swarm: a cluster agrees though a node is an outlier on and off", "[sim][campaign]") {
   // About one run in 400 of this shape ends so. If a change of timing moves it, try other values of `seed`.
   Faults faults = members_of(49230);
-  faults.seed = 125;
+  faults.seed = 44;
   const Outcome outcome = run(faults);
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
