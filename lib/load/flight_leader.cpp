@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <unwind.h>
 
+#include <algorithm>
 #include <array>
 #include <functional>
 #include <stdexcept>
@@ -28,13 +29,19 @@ LeaderList& leaders_of(std::thread::id thread) {
 
 /// Returns whether the address lies in the stack with which the calling thread began.
 bool is_on_thread_stack(std::uintptr_t address) {
-  thread_local void* lowest = nullptr;
-  thread_local std::size_t bytes = 0;
-  if (pthread_attr_t attributes; bytes == 0 && pthread_getattr_np(pthread_self(), &attributes) == 0) {
+  // The bounds share one word, because a library that is loaded late has little room for thread-local variables.
+  constexpr std::uintptr_t page_bytes = 4'096, pages_max = (std::uintptr_t{1} << 28) - 1;
+  thread_local std::uint64_t end_and_pages = 0;
+  if (pthread_attr_t attributes; end_and_pages == 0 && pthread_getattr_np(pthread_self(), &attributes) == 0) {
+    void* lowest = nullptr;
+    std::size_t bytes = 0;
     pthread_attr_getstack(&attributes, &lowest, &bytes);
     pthread_attr_destroy(&attributes);
+    const std::uint64_t end = (reinterpret_cast<std::uintptr_t>(lowest) + bytes) / page_bytes;
+    end_and_pages = end * (pages_max + 1) + std::min<std::uint64_t>(bytes / page_bytes, pages_max);
   }
-  return address - reinterpret_cast<std::uintptr_t>(lowest) < bytes;
+  const std::uint64_t end = end_and_pages / (pages_max + 1), pages = end_and_pages & pages_max;
+  return end - 1 - address / page_bytes < pages;
 }
 
 }  // namespace
