@@ -19,10 +19,12 @@ struct JobsMember {
   JobsMember() { REQUIRE(mkdtemp(folder.data()) != nullptr); }
   ~JobsMember() { std::filesystem::remove_all(folder); }
 
-  /// Runs a job in `folder`, and returns whether it ended with status 0.
+  /// Runs a job in `folder`, and returns whether it ended with status 0. Some jobs leak their cache on purpose, and
+  /// OpenSSL does not free all of an object after its own end, so LeakSanitizer is off.
   [[nodiscard]] bool runs(const std::string& words) {
-    const std::string command = "cd '" + folder + "' && exec '" + tests::built_file("exiting_job") + "' " +
-                                member.members().at(0).address + " " + words;
+    const std::string command = "cd '" + folder + "' && ASAN_OPTIONS=detect_leaks=0 exec '" +
+                                tests::built_file("exiting_job") + "' " + member.members().at(0).address +
+                                " " + words;
     return std::system(command.c_str()) == 0;
   }
   [[nodiscard]] bool gets_write() {

@@ -47,7 +47,8 @@ TEST_CASE("tags: an entry without the tag predates its erase until it is written
   CHECK_FALSE(cache.predates_erase("old", "books"));
 }
 
-TEST_CASE("tags: an erase works with a capacity far beyond the machine's memory", "[lib][tags]") {
+// ThreadSanitizer leaves a process too little address space for this capacity.
+TEST_CASE("tags: an erase works with a capacity far beyond the machine's memory", "[lib][tags][slow]") {
   Cache cache{{.capacity_bytes = std::size_t{1} << 46, .capacity_entries = GENERATE(0U, 10'000U)}};
   cache.set("tagged", "v", {.tags = {"prices"}});
   cache.set("plain", "v");
