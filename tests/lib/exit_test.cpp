@@ -21,7 +21,7 @@ struct JobsMember {
 
   /// Runs a job in `folder`, and returns whether it ended with status 0. Some jobs leak their cache on purpose, and
   /// OpenSSL does not free all of an object after its own end, so LeakSanitizer is off.
-  [[nodiscard]] bool runs(const std::string& words) {
+  [[nodiscard]] bool runs(const std::string& words) const {
     const std::string command = "cd '" + folder + "' && ASAN_OPTIONS=detect_leaks=0 exec '" +
                                 tests::built_file("exiting_job") + "' " + member.members().at(0).address +
                                 " " + words;
