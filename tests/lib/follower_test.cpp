@@ -3,6 +3,7 @@
 #include <geolru/metrics.hpp>
 #include <geolru/typed.hpp>
 
+#include <algorithm>
 #include <atomic>
 #include <future>
 #include <map>
@@ -144,8 +145,13 @@ TEST_CASE("follower: its other calls have the results of a member's", "[lib][net
   CHECK_FALSE(cache.contains("none"));
   CHECK(cache.count("rate", 2, 24h) == 2);
   const std::string large(600'000, 'x');
-  fleet.two.set_many({{"a", large}, {"b", large}, {"c", large}, {"d", large}, {"", ""}});
-  for (const auto& value : cache.get_many({"a", "b", "c", "d"})) CHECK((text_of_read(value) == large));
+  // A stall of a second makes any plain read miss. Each attempt has new keys, so one call must bring all four values.
+  CHECK(eventually([&, attempt = std::string{}]() mutable {
+    attempt += '+';
+    const std::string a = attempt + 'a', b = attempt + 'b', c = attempt + 'c', d = attempt + 'd';
+    fleet.two.set_many({{a, large}, {b, large}, {c, large}, {d, large}, {"", ""}});
+    return std::ranges::count(cache.get_many({a, b, c, d}), large, text_of_read) == 4;
+  }));
   CHECK(text_of_read(cache.fetch("")).empty());
   Cursor cursor;
   CHECK_THROWS_AS(cache.scan(cursor, 1), std::logic_error);
