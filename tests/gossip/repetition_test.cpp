@@ -705,6 +705,25 @@ TEST_CASE("repetition: the rules for keys count from the time of the call", "[fo
   CHECK(r.value_of("session:later") == "newer");
 }
 
+// Seed 873180039.
+TEST_CASE("repetition: a set is not dated by the updates that its follower reads after a freeze",
+          "[follow][rules]") {
+  Repeating r{Repeating::of_follower(), member_with_rules()};
+  r.wires.set(r.second, "session:ended", "in");
+  r.wires.run(1s);
+  r.wires.erase(r.second, "session:ended");
+  r.wires.run(8s);
+  r.wires.stall(r.follower, r.first);
+  for (const char* key : {"session:ended", "row:calm"}) r.set(key, "saved");
+  r.follower.is_suspended = true;  // It reads its member's updates before any of its timers runs.
+  r.wires.run(13s);
+  r.wires.snap(r.follower, r.first);
+  r.wires.suspend(r.follower, false);
+  r.heal();
+  CHECK(r.value_of("session:ended") == "-");
+  CHECK(r.value_of("row:calm") == "saved");
+}
+
 TEST_CASE("repetition: a set that has lost its value removes an old value that was touched later",
           "[follow][rules]") {
   Setup following = Repeating::of_follower();

@@ -5,6 +5,13 @@ namespace geolru::gossip {
 LocalCopyUpdater::LocalCopyUpdater(Context& context, Now now, ClusterView& cluster)
     : Component{context}, cluster_{cluster}, wall_offset_{clock_difference(now.wall, now.steady)} {}
 
+Hlc LocalCopyUpdater::time_of_write(SteadyMs called_at) const {
+  const Ms called = called_at.time_since_epoch();
+  const WallMs deadline{called + timing::member_wait + offset_.value_or(wall_offset_)};
+  const Hlc seen = std::min(heard_, Hlc::at(deadline));
+  return crdt::load_time_after(std::max(Hlc::at(WallMs{called + wall_offset_}), seen));
+}
+
 void LocalCopyUpdater::on_host_lost(Now now, const std::string& region) {
   lost_ = LostHost{region, {}, heard_.ms(), {}, now.steady};
   for (const auto& [origin, member] : cluster_.membership.all()) {

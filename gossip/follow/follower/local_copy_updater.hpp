@@ -22,11 +22,9 @@ class LocalCopyUpdater : Component {
   /// Like clock_offset(), for the member's wall time. Until the first link, this node's own clock stands in.
   [[nodiscard]] Ms wall_offset() const { return wall_offset_; }
   /// Returns the time as of which an unanswered write competes: the member's wall time at the call, but after
-  /// every version that this node may have seen. The hybrid time would not do, since it may run ahead.
-  [[nodiscard]] Hlc time_of_write(SteadyMs called_at) const {
-    return crdt::load_time_after(
-        std::max(Hlc::at(WallMs{called_at.time_since_epoch() + wall_offset_}), heard_));
-  }
+  /// every version that this node may have seen until the call's deadline, which a stall of this node can overrun.
+  /// The hybrid time would not do, since it may run ahead.
+  [[nodiscard]] Hlc time_of_write(SteadyMs called_at) const;
   /// Returns the latest of all received stamps and of the deadlines of unanswered writes. After a reconnect,
   /// the new member waits until its clock has passed this time, so that new writes get later stamps.
   [[nodiscard]] Hlc floor() const { return floor_; }
