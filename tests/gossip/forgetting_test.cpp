@@ -140,6 +140,32 @@ TEST_CASE_METHOD(History, "forgetting: another region backs up only a lone neigh
   CHECK((horizon(writer, writer) < left) == (kind == "needed"));
 }
 
+// Seed 17988130. The writer is too full to back up a lone neighbour.
+TEST_CASE_METHOD(History, "forgetting: a stopped region is awaited from when its first member left",
+                 "[backlog]") {
+  Setup of_writer = small("a");
+  of_writer.store.capacity_entries = 120;
+  of_writer.store.stub_slots = 5'000;
+  Node& writer = wires.add(of_writer);
+  Setup of_leaver = joining({&writer}, in_region("b", roomy()));
+  of_leaver.engine.saves_store = true;
+  Node& first = wires.add(of_leaver);
+  Node& last = wires.add(of_leaver);
+  write_values(writer);
+  run(40s);
+  wires.act(first, [](Engine& engine, Now now) { engine.leave(now); });
+  run(15s);
+  const Hlc left = Hlc::at(wires.wall(writer));
+  erase_many(writer);
+  run(30s);
+  wires.act(last, [](Engine& engine, Now now) { engine.leave(now); });
+  run(15s);
+  for (int i = 0; i < 3; ++i) erase_many(writer);
+  run(30s);
+  REQUIRE(values_of(writer) == 100);
+  CHECK(horizon(writer, writer) < left);
+}
+
 // Seed 933305287.
 TEST_CASE_METHOD(History, "forgetting: a whole region leaves, and starts again behind a partition",
                  "[backlog]") {
