@@ -158,6 +158,8 @@ TEST_CASE_METHOD(History, "forgetting: a stopped region is awaited from when its
   const Hlc left = Hlc::at(wires.wall(writer));
   erase_many(writer);
   run(30s);
+  // After a restart in a partition, rows would be swept from this time on.
+  CHECK(as_member(*writer.engine).remember(wires.now(writer), false).regions.at("b") > left.ms());
   wires.act(last, [](Engine& engine, Now now) { engine.leave(now); });
   run(15s);
   for (int i = 0; i < 3; ++i) erase_many(writer);
