@@ -36,13 +36,7 @@ jobs:
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
-      - if: matrix.steps == 'python-newest'
-        run: apt-get install -y --no-install-recommends bzip2
-      - if: matrix.steps == 'python-newest'
-        uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
+      - uses: ./.github/compilers
       - run: tests/run ${{ matrix.steps }}
 
   nightly-steps:
@@ -71,13 +65,10 @@ jobs:
       options: --privileged  # The steps wheel and kubernetes make namespaces and mounts.
     timeout-minutes: 360
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates bzip2
+      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
+      - uses: ./.github/compilers
       - run: tests/run ${{ matrix.steps }}

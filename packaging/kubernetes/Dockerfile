@@ -1,9 +1,12 @@
 # The image of geolru-server. In the repository's folder:
 #   docker build -f packaging/kubernetes/Dockerfile -t registry.example/geolru-server:0.10.0 .
 FROM debian:12 AS build
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 COPY . /source
 WORKDIR /source
-RUN tools/deps server && \
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates libc6-dev && \
+    tools/get-compilers /opt/compilers && export PATH=/opt/compilers/bin:$PATH && \
+    tools/deps server && \
     meson setup /build --buildtype=release -Ddefault_library=static -Dserver=enabled -Dcompression=enabled \
       -Ddemo=disabled -Dtests=disabled -Dpython=disabled && \
     ninja -C /build -j "$(nproc)" server/geolru-server

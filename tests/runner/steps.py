@@ -237,7 +237,7 @@ def packages(plan):
 
 @step("nightly")
 def wheel(plan):
-    """the manylinux_2_34 wheel, on a bare Debian 13"""
+    """the manylinux_2_34 wheel, on a bare Debian 12"""
     plan.nightly("wheel", "tests/wheel/run", count=by_last_line)
 
 
