@@ -27,6 +27,7 @@ dependencies:
   # The demo. It shares its build folder with the tests, whose libraries Meson therefore looks for.
   - catch2
   - cli11
+  - libarchive
   - libmicrohttpd
   - libprotobuf
   - libsqlite

@@ -1,11 +1,9 @@
-#include <zstd.h>
-
 #include <cmath>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
 #include <sstream>
 
+#include "demo/sim/users/decompress.hpp"
 #include "tests/crdt/support.hpp"
 #include "tests/support/catch.hpp"
 
@@ -23,11 +21,8 @@ struct Request {
 std::vector<Request> requests_of(const std::string& name) {
   const auto root = std::filesystem::path{__FILE__}.parent_path().parent_path().parent_path();
   std::ifstream file{root / "demo" / "data" / name, std::ios::binary};
-  const std::string packed{std::istreambuf_iterator<char>{file}, {}};
-  std::string text(4 << 20, '\0');
-  const std::size_t size = ZSTD_decompress(text.data(), text.size(), packed.data(), packed.size());
-  if (ZSTD_isError(size)) return {};
-  text.resize(size);
+  std::string text;
+  sim::decompress(file, [&](std::string_view piece) { text += piece; });
   std::vector<Request> requests;
   std::istringstream lines{text};
   for (std::string line; std::getline(lines, line);) {

@@ -23,13 +23,18 @@ const std::vector<Request> clean_requests{{.key = 0, .bytes = 30, .ttl = 60s, .a
                                           {.key = 1, .bytes = 40, .at = 15ms},
                                           {.key = 0, .bytes = 30, .ttl = 60s, .at = 20ms}};
 
-/// The output of `gzip -n` and of `zstd` for the clean trace.
+/// The output of `gzip -n`, `zstd` and `xz` for the clean trace.
 const std::string clean_gzip =
     "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\x4b\x54\x30\x36\x50\x30\x33\x50\x30\xe0\x4a\x52\x30\x01"s
     "\x52\x0a\x86\xa6\x5c\x89\x50\x31\x23\x03\x2e\x00\x8c\x04\xa2\x99\x1f\x00\x00\x00"s;
 const std::string clean_zstd =
     "\x28\xb5\x2f\xfd\x04\x58\xf9\x00\x00\x61\x20\x33\x30\x20\x36\x30\x20\x30\x0a\x62\x20\x34\x30\x20"s
     "\x30\x20\x31\x35\x0a\x61\x20\x33\x30\x20\x36\x30\x20\x32\x30\x0a\x01\x48\x6d\x8d"s;
+const std::string clean_xz =
+    "\xfd\x37\x7a\x58\x5a\x00\x00\x04\xe6\xd6\xb4\x46\x02\x00\x21\x01\x16\x00\x00\x00\x74\x2f\xe5\xa3"s
+    "\xe0\x00\x1e\x00\x1c\x5d\x00\x30\x88\x02\x63\x20\xbc\xad\xce\x05\xdc\xdd\x1b\x05\xd2\x29\x74\xe4"s
+    "\xdb\x30\x0d\x77\xff\x1e\xf8\xec\x93\xd2\xd3\x00\xea\xfb\x1d\xcc\xd6\x14\x3d\x02\x00\x01\x38\x1f"s
+    "\x25\x04\x11\xba\x1f\xb6\xf3\x7d\x01\x00\x00\x00\x00\x04\x59\x5a"s;
 
 Trace read_content(const std::string& content) { return Trace::read(TextFile{content}.path); }
 
@@ -40,6 +45,7 @@ TEST_CASE("trace: every ordinary form gives the requests of the clean file", "[s
       clean,
       clean_gzip,
       clean_zstd,
+      clean_xz,
       "a\t30\t60\t0\nb\t40\t\t15\na\t30\t60\t20",
       "a\t\t30\t60\t0\nb\t40\t0\t\t15\na\t\t30\t60\t20",
       "a,30,60,0\r\nb,40,,15\r\n,,,\r\na,30,60,20,\r\n",
@@ -132,10 +138,12 @@ TEST_CASE("trace: a file that cannot be read names the line and the cause", "[si
       {"\xfe\xff\0k\0\n"s, "it is UTF-16; save it as UTF-8"},
       {"k\0\n\0"s, "it is UTF-16; save it as UTF-8"},
       {"\0k\0\n"s, "it is UTF-16; save it as UTF-8"},
-      {"\3757zXZ", "xz format"},
+      {"PK\x03\x04", "ZIP (or Excel) format"},
+      {clean_xz.substr(0, 40), "damaged"},
+      {std::string{clean_gzip}.replace(clean_gzip.size() - 8, 1, "?"), "incorrect data check"},
       {clean_gzip.substr(0, 20), "ends too early"},
       {clean_gzip + "rubbish", "damaged"},
-      {clean_zstd.substr(0, 20), "ends too early"}};
+      {clean_zstd.substr(0, 20), "Truncated zstd"}};
   for (const auto& each : cases) {
     CAPTURE(each.first);
     CHECK_THROWS_WITH(read_content(each.first), ContainsSubstring(each.second));
@@ -144,7 +152,7 @@ TEST_CASE("trace: a file that cannot be read names the line and the cause", "[si
 }
 
 TEST_CASE("trace: concatenated archives are read to the end", "[sim]") {
-  for (const std::string& archive : {clean_gzip, clean_zstd}) {
+  for (const std::string& archive : {clean_gzip, clean_zstd, clean_xz}) {
     std::istringstream in{archive + archive};
     std::string plain;
     decompress(in, [&](std::string_view piece) { plain += piece; });

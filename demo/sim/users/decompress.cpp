@@ -2,16 +2,16 @@
 #include "demo/sim/users/decompress.hpp"
 
 #define ZLIB_CONST
+#include <archive.h>
 #include <zlib.h>
-#include <zstd.h>
 
 #include <array>
+#include <format>
 #include <memory>
 #include <new>
 #include <stdexcept>
 #include <string>
 #include <string_view>
-#include <utility>
 
 namespace geolru::sim {
 
@@ -28,12 +28,15 @@ class Chunks {
   std::string_view peek() {
     if (rest_.empty()) {
       in_.read(chunk_.data(), std::ssize(chunk_));
-      if (in_.bad()) throw std::runtime_error("reading failed");
       rest_ = {chunk_.data(), static_cast<std::size_t>(in_.gcount())};
     }
     return rest_;
   }
   void skip(std::size_t bytes) { rest_.remove_prefix(bytes); }
+  /// This is apart from peek(), because no exception may pass through libarchive.
+  void throw_if_failed() const {
+    if (in_.bad()) throw std::runtime_error("reading failed");
+  }
 
  private:
   std::istream& in_;
@@ -41,24 +44,36 @@ class Chunks {
   std::string_view rest_;
 };
 
-void from_zstd(Chunks& packed, const PieceSink& take) {
-  const std::unique_ptr<ZSTD_DStream, decltype(&ZSTD_freeDStream)> stream{ZSTD_createDStream(),
-                                                                          &ZSTD_freeDStream};
-  if (!stream) throw std::bad_alloc{};
+void from_archive(Chunks& packed, const PieceSink& take) {
+  const std::unique_ptr<archive, decltype(&archive_read_free)> reader{archive_read_new(), &archive_read_free};
+  if (!reader) throw std::bad_alloc{};
+  for (const auto support :
+       {archive_read_support_filter_bzip2, archive_read_support_filter_lz4, archive_read_support_filter_xz,
+        archive_read_support_filter_zstd, archive_read_support_format_empty, archive_read_support_format_raw})
+    support(reader.get());
+  const auto check = [&](la_ssize_t result) {
+    packed.throw_if_failed();
+    if (result >= 0) return static_cast<std::size_t>(result);
+    const char* const cause = archive_error_string(reader.get());
+    throw std::runtime_error(
+        std::format("the compressed data is damaged: {}", cause != nullptr ? cause : "it ends too early"));
+  };
+  const auto read = [](archive*, void* source, const void** bytes) {
+    auto& chunks = *static_cast<Chunks*>(source);
+    const std::string_view piece = chunks.peek();
+    chunks.skip(piece.size());
+    *bytes = piece.data();
+    return static_cast<la_ssize_t>(piece.size());
+  };
+  check(archive_read_open(reader.get(), &packed, nullptr, read, nullptr));
+  archive_entry* entry = nullptr;
+  if (check(archive_read_next_header(reader.get(), &entry)) == ARCHIVE_EOF) return;
   std::array<char, unpack_chunk_bytes> chunk;
-  for (std::size_t left = 1; left != 0 || !packed.peek().empty();) {
-    const std::string_view input = packed.peek();
-    ZSTD_inBuffer in{input.data(), input.size(), 0};
-    ZSTD_outBuffer out{chunk.data(), chunk.size(), 0};
-    left = ZSTD_decompressStream(stream.get(), &out, &in);
-    if (ZSTD_isError(left))
-      throw std::runtime_error(std::string{"the zstd data is damaged: "} + ZSTD_getErrorName(left));
-    if (input.empty() && out.pos == 0 && left != 0) throw std::runtime_error("the zstd data ends too early");
-    packed.skip(in.pos);
-    take({chunk.data(), out.pos});
-  }
+  while (const std::size_t size = check(archive_read_data(reader.get(), chunk.data(), chunk.size())))
+    take({chunk.data(), size});
 }
 
+/// libarchive does not verify the checksum of gzip, and so would pass damaged data on.
 void from_gzip(Chunks& packed, const PieceSink& take) {
   z_stream stream{};
   if (inflateInit2(&stream, MAX_WBITS + 16 /* expect a gzip header */) != Z_OK) throw std::bad_alloc{};
@@ -67,6 +82,7 @@ void from_gzip(Chunks& packed, const PieceSink& take) {
   for (int status = Z_OK; status != Z_STREAM_END || !packed.peek().empty();) {
     if (status == Z_STREAM_END) inflateReset(&stream);  // Concatenated gzip files form one file.
     const std::string_view input = packed.peek();
+    packed.throw_if_failed();
     stream.next_in = reinterpret_cast<const Bytef*>(input.data());
     stream.avail_in = static_cast<uInt>(input.size());
     stream.next_out = reinterpret_cast<Bytef*>(chunk.data());
@@ -87,20 +103,9 @@ void from_gzip(Chunks& packed, const PieceSink& take) {
 void decompress(std::istream& in, const PieceSink& take) {
   Chunks chunks{in};
   const std::string_view content = chunks.peek();
-  // The second magic number starts a skippable frame, which pzstd writes first.
-  if (content.starts_with("\x28\xb5\x2f\xfd") || content.starts_with("\x50\x2a\x4d\x18"))
-    return from_zstd(chunks, take);
-  if (content.starts_with("\x1f\x8b")) return from_gzip(chunks, take);
-  constexpr std::array<std::pair<std::string_view, const char*>, 4> others{
-      {{"\3757zXZ", "xz"},
-       {"BZh91AY", "bzip2"},
-       {"\x04\x22\x4d\x18", "LZ4"},
-       {"PK\x03\x04", "ZIP (or Excel)"}}};
-  for (const auto& [magic, format] : others) {
-    if (content.starts_with(magic))
-      throw std::runtime_error(std::string{"it is in "} + format + " format; use plain text, gzip or zstd");
-  }
-  for (std::string_view piece; !(piece = chunks.peek()).empty(); chunks.skip(piece.size())) take(piece);
+  if (content.starts_with("PK\x03\x04"))
+    throw std::runtime_error("it is in ZIP (or Excel) format; use plain text, gzip or zstd");
+  content.starts_with("\x1f\x8b") ? from_gzip(chunks, take) : from_archive(chunks, take);
 }
 
 }  // namespace geolru::sim

@@ -4,7 +4,7 @@
 // value names its unit. Spaces, tabs, commas, semicolons or bars separate the columns, and a field may be
 // quoted. A header row may name the columns in any order, and add the columns `region` and `op`. The header decides
 // the separator. Blank lines and comments that start with '#' are skipped. The header may be such a comment. The file
-// may be compressed with zstd or gzip. trace_guess.hpp decides what a header leaves open, and trace_gaps.hpp fills
+// may be compressed; see decompress.hpp. trace_guess.hpp decides what a header leaves open, and trace_gaps.hpp fills
 // empty cells.
 //
 // Logs use the names `region` and `op` for other things too. Such a column is ignored as a whole, with a warning, if
