@@ -1,7 +1,7 @@
 # Lets CMake projects use geolru by FetchContent or add_subdirectory, as the target geolru::geolru.
 # Meson does the build, with the project's compiler, CMAKE_CXX_FLAGS and build type, and with those of its other options
 # that select a standard library or a sanitizer. To work on geolru, use Meson directly.
-cmake_minimum_required(VERSION 3.18...4.4)
+cmake_minimum_required(VERSION 4.4)
 project(geolru LANGUAGES CXX)
 
 if(BUILD_SHARED_LIBS)
@@ -41,12 +41,12 @@ else()
   set(library lib/libgeolru.so)
 endif()
 
-# Configurations may differ in their flags, so each has its own folder. Before CMake 3.20 they must take turns in one.
+# Configurations may differ in their flags, so each has its own folder.
 get_property(is_multi_config GLOBAL PROPERTY GENERATOR_IS_MULTI_CONFIG)
 set(folder "${PROJECT_BINARY_DIR}/meson")
 set(build "${folder}")
 set(configurations "")
-if(is_multi_config AND CMAKE_VERSION VERSION_GREATER_EQUAL 3.20)
+if(is_multi_config)
   set(build "${folder}-$<CONFIG>")
   set(configurations ${CMAKE_CONFIGURATION_TYPES})
 endif()
@@ -55,7 +55,7 @@ endif()
 # target inherits those options, and a script takes the compiler's place to record the few that geolru needs.
 set(scripts "${PROJECT_SOURCE_DIR}/packaging/cmake")
 file(CONFIGURE OUTPUT flags.cpp CONTENT "")
-# CMake 3.28 scans for C++ modules unless this is OFF, which needs clang-scan-deps. An empty value would mean unset.
+# CMake scans for C++ modules unless this is OFF, which needs clang-scan-deps. An empty value would mean unset.
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 add_library(geolru_flags OBJECT EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/flags.cpp")
 set_property(TARGET geolru_flags PROPERTY CXX_COMPILER_LAUNCHER sh "${scripts}/record-flags")

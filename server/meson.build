@@ -9,14 +9,14 @@ endif
 
 # CLI11 and toml++ take longer to compile than the rest of the server, and run once at its start.
 server_command_line = static_library('server_command_line', 'config/command_line.cpp',
-  dependencies : [server_cli_dep, server_toml_dep, front_end],
+  dependencies : [cpp23, server_cli_dep, server_toml_dep, front_end],
   include_directories : [root_inc, lib_inc], implicit_include_directories : false)
 
 # The interpreter knows neither commands nor the cache. It has its own fuzzer.
 server_scripts_dep = declare_dependency(dependencies : [server_lua_dep, openssl_dep],
   link_with : static_library('server_scripts', 'resp/words.cpp', 'script/budget.cpp', 'script/interpreter.cpp',
     'script/patterns.cpp', 'script/sandbox.cpp', 'script/source.cpp', 'script/values.cpp',
-    dependencies : [server_lua_dep, openssl_dep], include_directories : root_inc,
+    dependencies : [cpp23, server_lua_dep, openssl_dep], include_directories : root_inc,
     implicit_include_directories : false))
 
 server_sources = files(
@@ -69,7 +69,7 @@ server_sources = files(
 )
 
 # The library is linked statically, so that the server is one file. tools/check-conventions keeps the server to
-# the public headers.
+# the public headers, and to the helpers for text and variables.
 geolru_server = executable('geolru-server', server_sources, link_with : server_command_line,
   dependencies : [lib_dep, uv_dep, openssl_dep, server_http_dep, server_scripts_dep, threads_dep],
   implicit_include_directories : false, install : true)

@@ -6,7 +6,7 @@ test_args = sanitized ? ['~[slow]~[.]'] : []
 test_env = environment({'TSAN_OPTIONS' : 'suppressions=' + meson.current_source_dir() / 'support/tsan.supp',
   'UBSAN_OPTIONS' : 'print_stacktrace=1:halt_on_error=1'})
 
-if not zstd_dep.found()
+if not archive_dep.found()
   subdir_done()
 endif
 
@@ -308,7 +308,7 @@ sim_tests = files(
 #   campaign  It is left to `tests/run ci`.
 # Name, sources, what is tested, whether it only computes, and whether it has threads.
 suites = [
-  ['crdt', crdt_tests, [crdt_dep, threads_dep, zstd_dep], true, false],
+  ['crdt', crdt_tests, [crdt_dep, threads_dep, trace_dep], true, false],
   ['crdt_threads', crdt_threads_tests, [crdt_dep, threads_dep], true, true],
   ['wire', wire_tests, wire_dep, true, false],
   ['gossip', gossip_tests, engine_dep, true, false],
@@ -375,13 +375,10 @@ if with_demo.allowed() and have_demo
 endif
 
 if has_boost or with_tests.enabled()
-  test_asio = executable('test_asio', 'asio/asio_test.cpp', dependencies : [asio_dep, lib_dep, catch_dep, unoptimized],
+  test_asio = executable('test_asio', 'asio/asio_test.cpp', dependencies : [threads_dep, lib_dep, catch_dep, unoptimized],
     include_directories : root_inc, implicit_include_directories : false, cpp_args : flags,
     override_options : 'unity=off')
   test('asio', test_asio, env : test_env, is_parallel : false, timeout : 600, suite : ['unit', 'waits'])
-  if not sanitized
-    test('temporaries', find_program('asio/temporaries'), args : cpp.cmd_array(), timeout : 300)
-  endif
 endif
 subdir('codecs')
 subdir('monitoring')

@@ -12,7 +12,7 @@ if http_dep.found() and sqlite_dep.found()
   examples += {'web_service' : [http_dep, sqlite_dep]}
 endif
 if has_boost or with_tests.enabled()
-  examples += {'beast_service' : [asio_dep]}
+  examples += {'beast_service' : [threads_dep]}
 endif
 
 example_programs = []
@@ -22,5 +22,5 @@ foreach name, needs : examples
 endforeach
 
 add_languages('c', native : false)
-example_programs += executable('from_c', 'from_c.c', dependencies : geolru_dep, c_args : ['-Wconversion', '-Wstrict-prototypes'],
-  override_options : ['c_std=c11', 'unity=off'], implicit_include_directories : false)
+example_programs += executable('from_c', 'from_c.c', dependencies : geolru_dep, c_args : ['-Wconversion', '-Wstrict-prototypes', '--std=c23'],
+  override_options : ['unity=off'], implicit_include_directories : false)

@@ -1,4 +1,4 @@
-// The calls of <geolru/asio.hpp>. Objects with strings are kept out of `co_await` expressions, for GCC 12.2.
+// The calls of <geolru/asio.hpp>.
 #include <geolru/asio.hpp>
 
 #include <array>
@@ -243,8 +243,8 @@ awaitable<void> use_typed(Cache& bytes) {
   CHECK(fetched == loaded);
   CHECK(asked == Texts{"broken"});
 
-  const auto seven = co_await cache.get_or_load(
-      "seven", []() -> awaitable<std::int64_t> { co_return 7; }, 1min);
+  const auto seven =
+      co_await cache.get_or_load("seven", []() -> awaitable<std::int64_t> { co_return 7; }, 1min);
   co_await cache.update("seven", [](auto held) { return *held + 1; });
   co_await cache.modify("seven", [](auto held) { return *held * 10; });
   const auto sum = co_await cache.increment("seven", 1);
@@ -525,8 +525,7 @@ TEST_CASE("asio: a cancelled call that leads no load ends while the query hangs"
   const auto owned = std::make_shared<int>();
   Probe probe;
   if (GENERATE(false, true)) {
-    calls.get_or_load(
-        "row", [owned] { return "late"; }, {}, probe.token());
+    calls.get_or_load("row", [owned] { return "late"; }, {}, probe.token());
   } else {
     calls.get_or_load_many(
         {"row"}, [owned] { return std::map<std::string, std::string>{}; }, {}, probe.token());
@@ -580,8 +579,7 @@ TEST_CASE("asio: a context may end while the answers to its calls arrive", "[asi
       for (int i = 0; i < 10; ++i) {
         const std::string key = std::to_string(round * 10 + i);
         cache.fetch(key, {}, handler);
-        cache.get_or_load(
-            key, [owned] { return "row"; }, {}, handler);
+        cache.get_or_load(key, [owned] { return "row"; }, {}, handler);
       }
       std::this_thread::sleep_for(round * 10us);
     }
@@ -619,8 +617,7 @@ TEST_CASE("asio: the caller's functions end on its executor, before its context 
   const AsioCache<> calls{io.get_executor(), fleet.follower};
   const auto witness = [&] { return std::unique_ptr<Witness>{new Witness{ends}}; };
   const auto change = [&] { return [owned = witness()](auto) { return std::string{"new"}; }; };
-  calls.get_or_load(
-      "one", [owned = witness()] { return "row"; }, {}, asio::detached);
+  calls.get_or_load("one", [owned = witness()] { return "row"; }, {}, asio::detached);
   calls.get_or_load_many(
       {"many"}, [owned = witness()] { return std::map<std::string, std::string>{}; }, {}, asio::detached);
   calls.modify("modified", change(), {}, asio::detached);
@@ -643,8 +640,7 @@ TEST_CASE("asio: the function of a modify that is cancelled or stopped does not 
   {
     Cache cache{{.seeds = {"127.0.0.1:1"}, .log = [](auto...) {}, .follow = true}};
     const AsioCache<> calls{io.get_executor(), cache};
-    calls.modify(
-        "key", [owned](auto) { return std::string{"new"}; }, {}, probe.token());
+    calls.modify("key", [owned](auto) { return std::string{"new"}; }, {}, probe.token());
     if (GENERATE(false, true)) {
       probe.cancel();
       io.run();

@@ -192,7 +192,9 @@ void descriptors() {
     std::vector<std::ifstream> files(40);
     for (std::ifstream& file : files) file.open("/dev/null");
   }};
-  { const Pair pair; }
+  {
+    const Pair pair;
+  }
   are_closed.raise();
 }
 

@@ -50,7 +50,7 @@ class GatedRegion:
 
     def __init__(self, world):
         source, library = pathlib.Path(__file__).with_name("float_gate.c"), world.folder / "float_gate.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
+        subprocess.run(["cc", "-std=c23", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
         self.gate = world.folder / "gate"
         os.mkfifo(self.gate)
         flags = "--region", "eu", "--listen", "127.0.0.1:0", "--fetch-timeout", "1m", *FLAGS

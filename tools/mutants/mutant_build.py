@@ -18,6 +18,7 @@ import subprocess
 import threading
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
+CLANG = subprocess.check_output([TOP / "tools/clang-command"], text=True).split()
 WORK = TOP / "build-mutants"
 SOURCE = WORK / "src"
 BUILD = SOURCE / "build"
@@ -66,7 +67,7 @@ def set_up():
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, target)
     if not (BUILD / "build.ninja").is_file():
-        tool("env", "CXX=clang++", "meson", "setup", BUILD, "-Dtests=enabled", "-Ddemo=enabled", "-Ddebug=false",
+        tool("env", f"CXX={shlex.join(CLANG)}", "meson", "setup", BUILD, "-Dtests=enabled", "-Ddemo=enabled", "-Ddebug=false",
              "-Doptimization=0", "-Dunity=off", "-Ddefault_library=static", "-Dserver=auto", cwd=SOURCE)
     tool("ninja", "build.ninja")
     targets = json.loads(tool("meson", "introspect", "--targets"))
@@ -103,7 +104,7 @@ def inputs_of(path):
 
 @functools.cache
 def compiler_version():
-    return tool("clang++", "--version")
+    return tool(*CLANG, "--version")
 
 
 class Tree:
@@ -133,7 +134,7 @@ class Tree:
                 objects = list(pool.map(lambda unit: self.object(*unit), units))
             output.parent.mkdir(exist_ok=True)
             shutil.copy(BUILD / "tests/source_folder.txt", output.parent)  # For tests/support/paths.hpp.
-            tool("clang++", *(["-fuse-ld=lld"] if shutil.which("ld.lld") else []), "-s", "-o", output, *objects, *libraries)
+            tool(*CLANG, *(["-fuse-ld=lld"] if shutil.which("ld.lld") else []), "-s", "-o", output, *objects, *libraries)
             self.linked[name] = units
         return output
 
@@ -170,7 +171,7 @@ class Tree:
 
     def compile(self, path, flags, output):
         file = (CHANGED if path in self.texts else SOURCE) / path
-        tool("clang++", f"-I{CHANGED}", *flags, "-w", "-c", file, "-o", output)
+        tool(*CLANG, f"-I{CHANGED}", *flags, "-w", "-c", file, "-o", output)
         return output
 
     def hash(self, path, flags):

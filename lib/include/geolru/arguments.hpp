@@ -80,15 +80,15 @@ using EntryList = std::initializer_list<std::pair<ListedText, Mapped>>;
 /// `std::optional<std::string>`, or `std::optional<Loaded>` to choose the TTL and add tags.
 template <typename Loader>
 concept ByteLoader = std::is_convertible_v<detail::LoaderResult<Loader>, std::optional<std::string>> ||
-    std::is_convertible_v<detail::LoaderResult<Loader>, std::optional<Loaded>>;
+                     std::is_convertible_v<detail::LoaderResult<Loader>, std::optional<Loaded>>;
 
 /// A range of pairs of a key and a value, such as std::unordered_map<std::string, std::string>.
 template <typename Range, typename Loaded = std::string>
-concept KeyedValues = std::ranges::input_range<Range> &&
-    requires(std::ranges::range_reference_t<Range> each) {
-  { each.first } -> std::convertible_to<std::string_view>;
-  { each.second } -> std::convertible_to<const Loaded&>;
-};
+concept KeyedValues =
+    std::ranges::input_range<Range> && requires(std::ranges::range_reference_t<Range> each) {
+      { each.first } -> std::convertible_to<std::string_view>;
+      { each.second } -> std::convertible_to<const Loaded&>;
+    };
 
 /// A callable that reads the values of many keys from their source, as by one query. It takes a
 /// `std::span<const std::string_view>` or a `const std::vector<std::string>&`, and returns the pairs that the
@@ -99,13 +99,13 @@ concept ManyLoader = KeyedValues<detail::ManyLoaderResult<Loader>, Loaded>;
 /// A range of keys that is not already a span of views, such as a std::vector<std::string> or a std::set.
 template <typename Range>
 concept KeyRange = std::ranges::input_range<Range> &&
-    std::convertible_to<std::ranges::range_reference_t<Range>, std::string_view> &&
-    !std::convertible_to<Range, std::span<const std::string_view>>;
+                   std::convertible_to<std::ranges::range_reference_t<Range>, std::string_view> &&
+                   !std::convertible_to<Range, std::span<const std::string_view>>;
 
 /// A range of entries that is not already a span of pairs, such as a std::map.
 template <typename Range, typename Mapped = std::string_view>
 concept EntryRange = KeyedValues<Range, Mapped> &&
-    !std::convertible_to<Range, std::span<const std::pair<std::string_view, Mapped>>>;
+                     !std::convertible_to<Range, std::span<const std::pair<std::string_view, Mapped>>>;
 
 namespace detail {
 

@@ -5,7 +5,7 @@
 //   auto row = co_await cache.get_or_load("user:42", query);  // `query` returns an asio::awaitable.
 //   auto session = co_await cache.fetch("session:7", {}, asio::cancel_after(20ms, asio::use_awaitable));
 //
-// GCC before 13 has a bug with temporaries in `co_await` expressions; see geolru/coroutine.hpp.
+// With GCC, it needs version 13 or later; see geolru/coroutine.hpp.
 #pragma once
 
 #include <geolru/standard.hpp>
@@ -44,8 +44,6 @@ class AsioCache {
   using Await = boost::asio::use_awaitable_t<>;
   using Ms = std::chrono::milliseconds;
   using Caller = std::shared_ptr<detail::on_asio::Presence>;
-  template <typename Function, typename Token>
-  using Check = detail::TemporaryCheck<Function, detail::on_asio::is_awaited<std::decay_t<Token>>>;
 
  public:
   using executor_type = boost::asio::any_io_executor;
@@ -97,25 +95,23 @@ class AsioCache {
 
   /// `options` may also be a TTL, here and in `set`, `add`, `increment` and `modify`.
   template <typename Loader, typename Options = SetOptions, typename Token = Await>
-  auto get_or_load(std::string_view key, Loader&& loader, Options options = {}, Token&& token = {},
-                   Check<Loader, Token> = detail::FromCaller{}) const {
+  auto get_or_load(std::string_view key, Loader&& loader, Options options = {}, Token&& token = {}) const {
     auto make = [at = cache_, owned = std::string{key}, source = std::forward<Loader>(loader),
                  settings = detail::options_or_ttl<SetOptions>(std::move(options))](
                     const executor_type& executor, const Caller& caller) mutable {
       using Promise = typename Handle::Promise;
       auto load = detail::on_asio::loader_on<std::string_view, Promise>(executor, std::move(source), caller);
-      return co_get_or_load(*at, owned, std::move(load), std::move(settings), detail::FromLibrary{});
+      return co_get_or_load(*at, owned, std::move(load), std::move(settings));
     };
     return begin<Found>(std::move(make), detail::on_asio::any_kind, std::forward<Token>(token));
   }
   template <typename Loader, typename Keys = detail::KeyList, typename Token = Await>
-  auto get_or_load_many(Keys&& keys, Loader&& loader, SetOptions options = {}, Token&& token = {},
-                        Check<Loader, Token> = detail::FromCaller{}) const {
+  auto get_or_load_many(Keys&& keys, Loader&& loader, SetOptions options = {}, Token&& token = {}) const {
     auto make = [at = cache_, owned = detail::copy_keys(keys), source = std::forward<Loader>(loader),
                  settings = std::move(options)](const executor_type& executor, const Caller& caller) mutable {
       using Promise = detail::BatchPromise<Handle>;
       auto load = detail::on_asio::loader_on<AsyncForms::Keys, Promise>(executor, std::move(source), caller);
-      return co_get_or_load_many(*at, owned, std::move(load), std::move(settings), detail::FromLibrary{});
+      return co_get_or_load_many(*at, owned, std::move(load), std::move(settings));
     };
     return begin<std::vector<Found>>(std::move(make), detail::on_asio::any_kind, std::forward<Token>(token));
   }
@@ -132,12 +128,11 @@ class AsioCache {
     return write(co_set_many(cache(), entries, std::move(options)), std::forward<Token>(token));
   }
   template <typename Change, typename Token = Await>
-  auto update(std::string_view key, Change&& change, SetOptions options = {}, Token&& token = {},
-              Check<Change, Token> = detail::FromCaller{}) const {
+  auto update(std::string_view key, Change&& change, SetOptions options = {}, Token&& token = {}) const {
     auto make = [at = cache_, owned = std::string{key}, step = std::forward<Change>(change),
                  settings = std::move(options)](const executor_type& executor, const Caller& caller) mutable {
       return co_update(*at, owned, detail::on_asio::change_for(executor, std::move(step), caller),
-                       std::move(settings), detail::FromLibrary{});
+                       std::move(settings));
     };
     return begin<std::optional<WriteToken>>(std::move(make), detail::on_asio::with_effects,
                                             std::forward<Token>(token));
@@ -184,12 +179,11 @@ class AsioCache {
     return write(co_expire(cache(), key, ttl, std::move(options)), std::forward<Token>(token));
   }
   template <typename Change, typename Options = AtomicOptions, typename Token = Await>
-  auto modify(std::string_view key, Change&& change, Options options = {}, Token&& token = {},
-              Check<Change, Token> = detail::FromCaller{}) const {
+  auto modify(std::string_view key, Change&& change, Options options = {}, Token&& token = {}) const {
     auto make = [at = cache_, owned = std::string{key}, step = std::forward<Change>(change),
                  settings = std::move(options)](const executor_type& executor, const Caller& caller) mutable {
       return co_modify(*at, owned, detail::on_asio::change_for(executor, std::move(step), caller),
-                       std::move(settings), detail::FromLibrary{});
+                       std::move(settings));
     };
     return begin<typename Handle::DecidedResult>(std::move(make), detail::on_asio::with_effects,
                                                  std::forward<Token>(token));

@@ -273,15 +273,7 @@ inline constexpr bool is_awaitable = false;
 template <typename T, typename AnyExecutor>
 inline constexpr bool is_awaitable<asio::awaitable<T, AnyExecutor>> = true;
 
-/// Whether a completion token is `use_awaitable`, or an adapter around it.
-template <typename Token>
-inline constexpr bool is_awaited = false;
-template <template <typename...> typename Adapter, typename... Parts>
-inline constexpr bool is_awaited<Adapter<Parts...>> = (is_awaited<Parts> || ...);
-template <typename AnyExecutor>
-inline constexpr bool is_awaited<asio::use_awaitable_t<AnyExecutor>> = true;
-
-// GCC 12 warns of the linkage of its own coroutine frame if the loader is a lambda.
+// GCC warns of the linkage of its own coroutine frame if the loader is a lambda.
 #pragma GCC diagnostic push
 #if !defined(__clang__)
 #pragma GCC diagnostic ignored "-Wsubobject-linkage"

@@ -45,8 +45,8 @@ class Callback {
   Callback() = default;
   /// A null pointer or an empty std::function makes an empty callback.
   template <typename Function>
-  requires(!std::same_as<Function, Callback> && std::invocable<Function&, Args...>)
-      Callback(Function function)  // NOLINT(google-explicit-constructor)
+    requires(!std::same_as<Function, Callback> && std::invocable<Function&, Args...>)
+  Callback(Function function)  // NOLINT(google-explicit-constructor)
       : target_{detail::is_empty_function(function) ? nullptr : new Function(std::move(function)),
                 [](void* self) { delete static_cast<Function*>(self); }},
         call_{[](void* self, Args&&... args) {
@@ -55,6 +55,7 @@ class Callback {
 
   explicit operator bool() const { return target_ != nullptr; }
   /// The callback must not be empty.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): the check misses the moves of a pack.
   void operator()(Args... args) const { call_(target_.get(), std::move(args)...); }
 
  private:
@@ -83,8 +84,8 @@ class GEOLRU_API LoadPromise {
   void set_value(std::optional<std::string> value);
   /// The same with a `Loaded` or a `std::optional<Loaded>`, which may choose the TTL and add tags.
   template <typename Result = Loaded>
-  requires(std::same_as<Result, Loaded> ||
-           std::same_as<Result, std::optional<Loaded>>) void set_value(Result loaded) {
+    requires(std::same_as<Result, Loaded> || std::same_as<Result, std::optional<Loaded>>)
+  void set_value(Result loaded) {
     set_loaded(std::move(loaded));
   }
 

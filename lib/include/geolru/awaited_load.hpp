@@ -80,7 +80,7 @@ struct DetachedLoad {
   };
 };
 
-// GCC 12 warns of the linkage of its own coroutine frame if the loader is a lambda.
+// GCC warns of the linkage of its own coroutine frame if the loader is a lambda.
 #pragma GCC diagnostic push
 #if !defined(__clang__)
 #pragma GCC diagnostic ignored "-Wsubobject-linkage"
@@ -155,6 +155,7 @@ class ManyLoad : public std::enable_shared_from_this<ManyLoad<Handle>> {
 
   void start(std::vector<Value>&& rejected = {}) {
     std::vector<std::string_view> keys;
+    keys.reserve(places_.size());
     for (const std::size_t place : places_) keys.emplace_back(keys_[place]);
     auto source = [self = this->shared_from_this()](AsyncForms::Keys missed, LoadPromise promise) {
       self->missed_.assign(missed.begin(), missed.end());

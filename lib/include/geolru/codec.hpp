@@ -31,14 +31,12 @@ struct Codec;
 /// A type that `Codec<T>::encode` may return.
 template <typename Bytes>
 concept EncodedBytes = std::convertible_to<const Bytes&, std::string_view> ||
-    std::convertible_to<const Bytes&, std::span<const std::byte>>;
+                       std::convertible_to<const Bytes&, std::span<const std::byte>>;
 
 namespace detail {
 
 template <typename T>
-concept HasCodec = requires {
-  sizeof(Codec<T>);
-};
+concept HasCodec = requires { sizeof(Codec<T>); };
 
 template <typename T>
 concept HasEncode = requires(const T& value) {

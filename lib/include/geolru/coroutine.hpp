@@ -10,13 +10,14 @@
 // work. It must not be destroyed while it is suspended.
 //
 // A loader, or the function of `co_modify` or `co_update`, may be destroyed on any of those threads too.
-//
-// GCC before 13 destroys the members of a lambda or an aggregate twice if it is a temporary in a `co_await`
-// expression. With such a compiler, put a function that captures objects by value, a struct with strings, and
-// options with tags into variables first. The calls warn of such a function; see geolru/temporary_function.hpp.
 #pragma once
 
 #include <geolru/standard.hpp>  // This comes first, because <coroutine> has an error of its own.
+
+// Earlier versions destroy a temporary lambda or aggregate in a `co_await` expression twice (GCC bug 99576).
+#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13
+#error "geolru/coroutine.hpp and geolru/asio.hpp need GCC 13 or later"
+#endif
 
 #include <chrono>
 #include <cstdint>
@@ -32,7 +33,6 @@
 #include <geolru/awaitable.hpp>
 #include <geolru/awaited_load.hpp>
 #include <geolru/cache.hpp>
-#include <geolru/temporary_function.hpp>
 #include <geolru/typed.hpp>
 
 namespace geolru {
@@ -100,7 +100,8 @@ inline Awaitable<std::optional<FetchedEntry>> co_fetch_entry(Cache& cache, std::
                                                              FetchOptions options = {}) {
   return Awaitable<std::optional<FetchedEntry>>{[&cache, key = std::string{key}, options](auto done) {
     const EntryRequest request{key, options};
-    cache.fetch_entries_async({&request, 1}, [done](auto entries) { done(std::move(entries.front())); });
+    cache.fetch_entries_async({&request, 1},
+                              [done = std::move(done)](auto entries) { done(std::move(entries.front())); });
   }};
 }
 
@@ -146,18 +147,17 @@ Awaitable<bool> co_contains(AnyCache& cache, std::string_view key) {
 /// takes, and returns an awaitable of what that loader returns.
 template <typename Loader>
 Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view key, Loader&& loader,
-                                               SetOptions options,
-                                               detail::TemporaryCheck<Loader> = detail::FromCaller{}) {
-  return Awaitable<std::optional<Value>>{
-      [&cache, key = std::string{key}, options = std::move(options),
-       load = detail::with_promise<std::string_view, LoadPromise>(std::forward<Loader>(loader))](
-          auto done) mutable { cache.get_or_load_async(key, std::move(load), done, std::move(options)); }};
+                                               SetOptions options) {
+  return Awaitable<std::optional<Value>>{[&cache, key = std::string{key}, options = std::move(options),
+                                          load = detail::with_promise<std::string_view, LoadPromise>(
+                                              std::forward<Loader>(loader))](auto done) mutable {
+    cache.get_or_load_async(key, std::move(load), std::move(done), std::move(options));
+  }};
 }
 
 template <typename T, typename Loader>
 Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::string_view key, Loader&& loader,
-                                           SetOptions options,
-                                           detail::TemporaryCheck<Loader> = detail::FromCaller{}) {
+                                           SetOptions options) {
   return Awaitable<std::optional<T>>{
       [typed = cache, key = std::string{key}, options = std::move(options),
        load = detail::with_promise<std::string_view, TypedPromise<T>>(std::forward<Loader>(loader))](
@@ -165,31 +165,27 @@ Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::stri
 }
 
 template <typename Loader>
-Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view key, Loader&& loader,
-                                               detail::TemporaryCheck<Loader> = detail::FromCaller{}) {
-  return co_get_or_load(cache, key, std::forward<Loader>(loader), SetOptions{}, detail::FromLibrary{});
+Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view key, Loader&& loader) {
+  return co_get_or_load(cache, key, std::forward<Loader>(loader), SetOptions{});
 }
 
 template <typename T, typename Loader>
-Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::string_view key, Loader&& loader,
-                                           detail::TemporaryCheck<Loader> = detail::FromCaller{}) {
-  return co_get_or_load(cache, key, std::forward<Loader>(loader), SetOptions{}, detail::FromLibrary{});
+Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::string_view key,
+                                           Loader&& loader) {
+  return co_get_or_load(cache, key, std::forward<Loader>(loader), SetOptions{});
 }
 
 template <typename AnyCache, typename Loader, typename Rep, typename Period>
 auto co_get_or_load(AnyCache& cache, std::string_view key, Loader&& loader,
-                    std::chrono::duration<Rep, Period> ttl,
-                    detail::TemporaryCheck<Loader> = detail::FromCaller{}) {
-  return co_get_or_load(cache, key, std::forward<Loader>(loader), detail::options_with_ttl(ttl),
-                        detail::FromLibrary{});
+                    std::chrono::duration<Rep, Period> ttl) {
+  return co_get_or_load(cache, key, std::forward<Loader>(loader), detail::options_with_ttl(ttl));
 }
 
 /// The loader takes what a loader of `Cache::get_or_load_many` takes, and returns an awaitable of its pairs.
 template <typename AnyCache, typename Loader, typename Keys = detail::KeyList,
           typename Handle = detail::HandleOf<AnyCache>>
-Awaitable<std::vector<typename Handle::Found>> co_get_or_load_many(
-    AnyCache& cache, Keys&& keys, Loader&& loader, SetOptions options = {},
-    detail::TemporaryCheck<Loader> = detail::FromCaller{}) {
+Awaitable<std::vector<typename Handle::Found>> co_get_or_load_many(AnyCache& cache, Keys&& keys,
+                                                                   Loader&& loader, SetOptions options = {}) {
   using Promise = detail::BatchPromise<Handle>;
   Handle at{cache};
   return Awaitable<std::vector<typename Handle::Found>>{
@@ -231,8 +227,7 @@ Awaitable<WriteToken> co_set_many(AnyCache& cache, Entries&& entries, SetOptions
 /// `change` runs on the calling thread or the callback thread, here and in `co_modify`.
 template <typename AnyCache, typename Change, typename Handle = detail::HandleOf<AnyCache>>
 Awaitable<std::optional<WriteToken>> co_update(AnyCache& cache, std::string_view key, Change&& change,
-                                               SetOptions options = {},
-                                               detail::TemporaryCheck<Change> = detail::FromCaller{}) {
+                                               SetOptions options = {}) {
   return Awaitable<std::optional<WriteToken>>{[at = Handle{cache}, key = std::string{key},
                                                change = detail::shared_function(std::forward<Change>(change)),
                                                options = std::move(options)](auto done) {
@@ -242,8 +237,9 @@ Awaitable<std::optional<WriteToken>> co_update(AnyCache& cache, std::string_view
 
 template <typename AnyCache, typename Handle = detail::HandleOf<AnyCache>>
 Awaitable<WriteToken> co_erase(AnyCache& cache, std::string_view key) {
-  return Awaitable<WriteToken>{
-      [at = Handle{cache}, key = std::string{key}](auto done) mutable { at->erase_async(key, done); }};
+  return Awaitable<WriteToken>{[at = Handle{cache}, key = std::string{key}](auto done) mutable {
+    at->erase_async(key, std::move(done));
+  }};
 }
 
 template <typename AnyCache, typename Keys = detail::KeyList, typename Handle = detail::HandleOf<AnyCache>>
@@ -260,7 +256,7 @@ Awaitable<WriteToken> co_erase_tag(AnyCache& cache, std::string_view tag) {
 }
 
 inline Awaitable<WriteToken> co_clear(Cache& cache) {
-  return Awaitable<WriteToken>{[&cache](auto done) { AsyncForms::clear(cache, done); }};
+  return Awaitable<WriteToken>{[&cache](auto done) { AsyncForms::clear(cache, std::move(done)); }};
 }
 
 template <typename AnyCache, typename Handle = detail::HandleOf<AnyCache>>
@@ -318,8 +314,7 @@ Awaitable<typename Handle::DecidedResult> co_expire(AnyCache& cache, std::string
 template <typename AnyCache, typename Change, typename Options = AtomicOptions,
           typename Handle = detail::HandleOf<AnyCache>>
 Awaitable<typename Handle::DecidedResult> co_modify(AnyCache& cache, std::string_view key, Change&& change,
-                                                    Options options = {},
-                                                    detail::TemporaryCheck<Change> = detail::FromCaller{}) {
+                                                    Options options = {}) {
   using Result = typename Handle::DecidedResult;
   return Awaitable<Result>{
       [at = Handle{cache}, key = std::string{key},
@@ -339,7 +334,7 @@ inline Awaitable<Swapped> co_swap(Cache& cache, std::string_view key, std::optio
                              value = std::string{change.value},
                              options = std::move(options)](auto done) mutable {
     change.value = value;
-    cache.swap_async(key, seen, change, done, options);
+    cache.swap_async(key, seen, change, std::move(done), options);
   }};
 }
 
@@ -357,8 +352,9 @@ Awaitable<std::optional<std::int64_t>> co_count(AnyCache& cache, std::string_vie
 
 inline Awaitable<bool> co_wait(Cache& cache, WriteToken token, WaitFor wanted,
                                std::chrono::milliseconds timeout) {
-  return Awaitable<bool>{
-      [&cache, token, wanted, timeout](auto done) { AsyncForms::wait(cache, token, wanted, timeout, done); }};
+  return Awaitable<bool>{[&cache, token, wanted, timeout](auto done) {
+    AsyncForms::wait(cache, token, wanted, timeout, std::move(done));
+  }};
 }
 
 inline Awaitable<bool> co_wait(Cache& cache, WriteToken token, std::size_t regions,
@@ -368,19 +364,21 @@ inline Awaitable<bool> co_wait(Cache& cache, WriteToken token, std::size_t regio
 
 inline Awaitable<bool> co_wait_applied(Cache& cache, WriteToken token, std::chrono::milliseconds timeout) {
   return Awaitable<bool>{
-      [&cache, token, timeout](auto done) { cache.wait_applied_async(token, timeout, done); }};
+      [&cache, token, timeout](auto done) { cache.wait_applied_async(token, timeout, std::move(done)); }};
 }
 
 inline Awaitable<bool> co_confirm(Cache& cache, WriteToken token) {
-  return Awaitable<bool>{[&cache, token](auto done) { cache.confirm_async(token, done); }};
+  return Awaitable<bool>{[&cache, token](auto done) { cache.confirm_async(token, std::move(done)); }};
 }
 
 inline Awaitable<bool> co_wait_ready(Cache& cache, std::chrono::milliseconds timeout) {
-  return Awaitable<bool>{[&cache, timeout](auto done) { AsyncForms::wait_ready(cache, timeout, done); }};
+  return Awaitable<bool>{
+      [&cache, timeout](auto done) { AsyncForms::wait_ready(cache, timeout, std::move(done)); }};
 }
 
 inline Awaitable<bool> co_drain(Cache& cache, std::chrono::milliseconds timeout) {
-  return Awaitable<bool>{[&cache, timeout](auto done) { AsyncForms::drain(cache, timeout, done); }};
+  return Awaitable<bool>{
+      [&cache, timeout](auto done) { AsyncForms::drain(cache, timeout, std::move(done)); }};
 }
 
 }  // namespace geolru

@@ -54,9 +54,7 @@ concept JsonDocument = std::same_as<T, nlohmann::json> || std::same_as<T, nlohma
 
 template <typename T>
 concept JsonConvertible = std::is_class_v<T> && std::is_constructible_v<nlohmann::json, const T&> &&
-    requires(const nlohmann::json& json) {
-  json.template get<T>();
-};
+                          requires(const nlohmann::json& json) { json.template get<T>(); };
 
 template <typename T>
 inline constexpr bool is_optional = false;

@@ -65,8 +65,9 @@ class TypedAtomicCalls {
   /// if the stored value does not decode. If `T` has at least four bytes, the call also declines decimal
   /// text, such as `Cache::increment` writes, because the digits could be misread as a `T`. A std::int32_t
   /// first looks like such text at 808,464,429, so give large counts 64 bits.
-  TypedDecided<T> increment(std::string_view key, T amount,
-                            AtomicOptions options = {}) requires std::integral<T> {
+  TypedDecided<T> increment(std::string_view key, T amount, AtomicOptions options = {})
+    requires std::integral<T>
+  {
     options.set.keep_ttl = true;
     options.can_read = is_own_counter;
     return modify(key, adding(amount), options);
@@ -82,8 +83,9 @@ class TypedAtomicCalls {
     return modify(key, change, {.set = detail::options_with_ttl(ttl)});
   }
   template <typename Rep, typename Period>
-  TypedDecided<T> increment(std::string_view key, T amount,
-                            std::chrono::duration<Rep, Period> ttl) requires std::integral<T> {
+  TypedDecided<T> increment(std::string_view key, T amount, std::chrono::duration<Rep, Period> ttl)
+    requires std::integral<T>
+  {
     return increment(key, amount, {.set = detail::options_with_ttl(ttl)});
   }
 
@@ -114,8 +116,9 @@ class TypedAtomicCalls {
   void modify_async(std::string_view key, Change change, Done done, const AtomicOptions& options = {}) {
     bytes().modify_async(prefixed(key), on_bytes(std::move(change)), report_to(std::move(done)), options);
   }
-  void increment_async(std::string_view key, T amount, Done done,
-                       AtomicOptions options = {}) requires std::integral<T> {
+  void increment_async(std::string_view key, T amount, Done done, AtomicOptions options = {})
+    requires std::integral<T>
+  {
     options.set.keep_ttl = true;
     options.can_read = is_own_counter;
     modify_async(key, adding(amount), std::move(done), options);

@@ -27,7 +27,7 @@ namespace detail {
 
 template <typename Result, typename T>
 concept HasOptions = std::same_as<std::remove_cvref_t<Result>, TypedLoaded<T>> ||
-    std::same_as<std::remove_cvref_t<Result>, std::optional<TypedLoaded<T>>>;
+                     std::same_as<std::remove_cvref_t<Result>, std::optional<TypedLoaded<T>>>;
 
 template <typename Result, typename T>
 concept TypedResult = HasOptions<Result, T> || std::is_convertible_v<Result, std::optional<T>>;

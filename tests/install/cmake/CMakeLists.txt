@@ -1,3 +1,4 @@
+# An installed geolru needs no recent CMake, and the tests of the Debian packages use Debian's.
 cmake_minimum_required(VERSION 3.16)
 project(two_regions CXX)
 set(CMAKE_CXX_EXTENSIONS OFF)

@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(from_c C)
 find_package(geolru 0.2 REQUIRED)
 add_executable(from_c ../../../demo/examples/from_c.c)

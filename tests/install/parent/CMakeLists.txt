@@ -1,5 +1,5 @@
 # A project with options of its own, for tests/install/parent_flags. The file SETTINGS sets them.
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 4.4)
 project(parent C CXX)
 include("${SETTINGS}")
 
