@@ -29,7 +29,7 @@ void skip_reply(std::string_view& rest) {
 /// Gives each kind of reply, by the first letter of the command.
 void answer(ScriptRun::Words words, Buffer& out) {
   Reply reply{out, Protocol::resp2};
-  switch (words[0].empty() ? ' ' : to_lower(words[0][0])) {
+  switch (words[0].empty() ? ' ' : geolru::text::lower(words[0][0])) {
     case 'g':
       return reply.bulk(words.back());
     case 'i':

@@ -17,6 +17,7 @@
 #include <geolru/config.hpp>
 #include <geolru/version.hpp>
 
+#include "crdt/base/text.hpp"
 #include "server/base/log.hpp"
 #include "server/commands/table.hpp"
 #include "server/config/command_line.hpp"
@@ -70,7 +71,7 @@ void serve_until_signal(Node& node, Sockets& sockets, Probes& probes, std::optio
   Server server{node, sockets, probes, std::move(tls)};
   probes.note_started({node.cache, node.settings.cache, node.metrics});
   log(LogLevel::info,
-      "version " GEOLRU_VERSION " is serving in region " + in_quotes(node.settings.cache.region));
+      "version " GEOLRU_VERSION " is serving in region " + text::quote(node.settings.cache.region));
   block_only({});
   server.run();
   // A request to reload must not end the process while it drains or writes its snapshot.

@@ -2,9 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <format>
 #include <stdexcept>
-
-#include "crdt/base/hexadecimal.hpp"
 
 namespace geolru::text {
 namespace {
@@ -21,8 +20,6 @@ std::string_view trim_front(std::string_view text) {
   }
 }
 
-char lower_letter(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
 }  // namespace
 
 std::string_view trim(std::string_view text) {
@@ -36,7 +33,7 @@ std::string_view trim(std::string_view text) {
 
 std::string lower(std::string_view text) {
   std::string lowered{text};
-  for (char& c : lowered) c = lower_letter(c);
+  for (char& c : lowered) c = lower(c);
   return lowered;
 }
 
@@ -45,7 +42,7 @@ bool looks_alike(std::string_view one, std::string_view other) {
     one = trim_front(one);
     other = trim_front(other);
     if (one.empty() || other.empty()) return one == other;
-    if (lower_letter(one.front()) != lower_letter(other.front())) return false;
+    if (lower(one.front()) != lower(other.front())) return false;
   }
 }
 
@@ -69,24 +66,16 @@ std::string_view take_line(std::string_view& text) {
 std::string_view utf8_content(std::string_view bytes) {
   // Without a mark, UTF-16 shows by the zero byte in its first character, if that character is ASCII.
   const std::string_view start = bytes.substr(0, 2);
-  if (start == "\xff\xfe" || start == "\xfe\xff" || start.find('\0') != std::string_view::npos)
+  if (start == "\xff\xfe" || start == "\xfe\xff" || start.contains('\0'))
     throw std::runtime_error("it is UTF-16; save it as UTF-8");
   return bytes.substr(bytes.starts_with(utf8_mark) ? utf8_mark.size() : 0);
 }
 
-std::string quote(std::string_view text) {
-  constexpr std::size_t shown_max = 300;
-  std::string quoted = "\"";
-  for (const char c : text.substr(0, shown_max)) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x20 && byte != 0x7f) {
-      quoted += c;
-    } else {
-      quoted += "\\x";
-      crdt::append_hexadecimal(quoted, byte, 2);
-    }
-  }
-  return quoted + (text.size() > shown_max ? "...\"" : "\"");
+std::string escape(std::string_view text) {
+  const std::string quoted = std::format("{:?}", text.substr(0, shown_bytes_max));
+  return quoted.substr(1, quoted.size() - 2) + (text.size() > shown_bytes_max ? "…" : "");
 }
+
+std::string quote(std::string_view text) { return '"' + escape(text) + '"'; }
 
 }  // namespace geolru::text

@@ -13,6 +13,9 @@ namespace geolru::text {
 [[nodiscard]] std::string_view trim(std::string_view text);
 
 /// Converts ASCII letters to lower case.
+[[nodiscard]] constexpr char lower(char c) {
+  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+}
 [[nodiscard]] std::string lower(std::string_view text);
 
 /// Returns true if the two differ at most by the case of ASCII letters and by white space.
@@ -29,7 +32,13 @@ std::string_view take_line(std::string_view& text);
 /// Windows PowerShell writes. The message does not name the file.
 [[nodiscard]] std::string_view utf8_content(std::string_view bytes);
 
-/// Quotes input for an error message: control characters are escaped, and long input is cut short.
+inline constexpr std::size_t shown_bytes_max = 320;
+
+/// Prepares foreign text for a message or a log line. Cuts it to `shown_bytes_max`, and escapes quotes, backslashes,
+/// invalid UTF-8 and the characters that a terminal would interpret or hide.
+[[nodiscard]] std::string escape(std::string_view text);
+
+/// Returns the escaped text in quotation marks.
 [[nodiscard]] std::string quote(std::string_view text);
 
 }  // namespace geolru::text

@@ -1,5 +1,7 @@
 #include "gossip/core/address.hpp"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
 #include <charconv>
 
@@ -16,18 +18,15 @@ constexpr std::size_t scope_chars_max = 15;
 // The functions of <cctype> are avoided because they depend on the locale.
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
-bool is_hex(char c) { return is_digit(c) || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'); }
 bool is_label_char(char c) { return is_digit(c) || is_letter(c) || c == '-' || c == '_'; }
 
 bool all_digits(std::string_view text) { return !text.empty() && std::ranges::all_of(text, is_digit); }
 
-/// Parses a decimal number up to `max`, of at most 3 digits for an octet and 5 digits for a port.
-std::optional<unsigned> parse_number(std::string_view text, unsigned max) {
-  unsigned value = 0;
-  if (!all_digits(text) || text.size() > (max > 255 ? 5u : 3u)) return std::nullopt;
-  std::from_chars(text.data(), text.data() + text.size(), value);
-  if (value > max) return std::nullopt;
-  return value;
+std::optional<std::uint16_t> parse_port(std::string_view text) {
+  std::uint16_t port = 0;
+  const bool is_valid = all_digits(text) && text.size() <= 5 &&
+                        std::from_chars(text.data(), text.data() + text.size(), port).ec == std::errc{};
+  return is_valid ? std::optional{port} : std::nullopt;
 }
 
 /// Removes and returns the text before the next `separator`, or the whole text if there is no separator.
@@ -38,27 +37,12 @@ std::string_view take_part(std::string_view& text, char separator) {
   return part;
 }
 
-bool is_ipv4(std::string_view text) {
-  if (std::count(text.begin(), text.end(), '.') != 3) return false;
-  for (int octet = 0; octet < 4; ++octet) {
-    if (!parse_number(take_part(text, '.'), 255)) return false;
-  }
-  return true;
+bool is_address(int family, std::string_view text) {
+  in6_addr parsed{};
+  return !text.contains('\0') && inet_pton(family, std::string{text}.c_str(), &parsed) == 1;
 }
 
-/// Counts the colon-separated groups of 1 to 4 hex digits, or returns nullopt if a group is malformed. A
-/// trailing IPv4 address counts as two groups, and empty text has no groups.
-std::optional<int> count_ipv6_groups(std::string_view text, bool ipv4_may_end_it) {
-  int groups = 0;
-  for (bool more = !text.empty(); more;) {
-    more = text.find(':') != std::string_view::npos;
-    const auto group = take_part(text, ':');
-    if (!more && ipv4_may_end_it && is_ipv4(group)) return groups + 2;
-    if (group.empty() || group.size() > 4 || !std::ranges::all_of(group, is_hex)) return std::nullopt;
-    ++groups;
-  }
-  return groups;
-}
+bool is_ipv4(std::string_view text) { return is_address(AF_INET, text); }
 
 bool is_ipv6(std::string_view text) {
   if (const auto percent = text.find('%'); percent != std::string_view::npos) {
@@ -67,11 +51,7 @@ bool is_ipv6(std::string_view text) {
     if (scope.empty() || scope.size() > scope_chars_max || !std::ranges::all_of(scope, fits)) return false;
     text = text.substr(0, percent);
   }
-  const auto gap = text.find("::");
-  if (gap == std::string_view::npos) return count_ipv6_groups(text, true) == 8;
-  const auto before = count_ipv6_groups(text.substr(0, gap), false);
-  const auto after = count_ipv6_groups(text.substr(gap + 2), true);
-  return before && after && *before + *after < 8;
+  return is_address(AF_INET6, text);
 }
 
 bool is_name(std::string_view text) {
@@ -79,7 +59,7 @@ bool is_name(std::string_view text) {
   if (text.ends_with('.')) text.remove_suffix(1);  // A fully qualified name ends with a dot.
   std::string_view label;
   for (bool more = true; more;) {
-    more = text.find('.') != std::string_view::npos;
+    more = text.contains('.');
     label = take_part(text, '.');
     if (label.empty() || label.size() > label_chars_max || !std::ranges::all_of(label, is_label_char))
       return false;
@@ -94,7 +74,7 @@ bool is_name(std::string_view text) {
 std::optional<HostPort> parse_host_port(std::string_view text) {
   const auto colon = text.rfind(':');
   if (colon == std::string_view::npos) return std::nullopt;
-  const auto port = parse_number(text.substr(colon + 1), 65'535);
+  const auto port = parse_port(text.substr(colon + 1));
   if (!port) return std::nullopt;
 
   auto host = text.substr(0, colon);
@@ -105,7 +85,7 @@ std::optional<HostPort> parse_host_port(std::string_view text) {
   } else if (!host.empty() && !is_ipv4(host) && !is_name(host)) {
     return std::nullopt;
   }
-  return HostPort{.host = std::string{host}, .port = static_cast<std::uint16_t>(*port)};
+  return HostPort{.host = std::string{host}, .port = *port};
 }
 
 std::string with_default_port(const std::string& seed) {
@@ -114,7 +94,7 @@ std::string with_default_port(const std::string& seed) {
 }
 
 std::string to_address(std::string_view host, std::uint16_t port) {
-  const bool bracketed = host.find(':') != std::string_view::npos;
+  const bool bracketed = host.contains(':');
   return (bracketed ? '[' + std::string{host} + "]:" : std::string{host} + ':') + std::to_string(port);
 }
 

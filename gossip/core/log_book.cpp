@@ -1,12 +1,14 @@
 #include "gossip/core/log_book.hpp"
 
 #include <algorithm>
+#include <format>
 #include <utility>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "crdt/base/hexadecimal.hpp"
+#include "crdt/base/text.hpp"
 
 namespace geolru::gossip {
 namespace {
@@ -24,56 +26,11 @@ bool is_persistent(Topic topic) {
   return topic == Topic::name_unresolved || topic == Topic::seed_unreachable;
 }
 
-/// Decodes the first UTF-8 character of `text` (RFC 3629). Returns its size in bytes, or 0 if it is invalid.
-std::size_t decode_utf8(std::string_view text, std::uint32_t& character) {
-  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-  const unsigned char first = byte(0);
-  const std::size_t size = first < 0x80 ? 1 : first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  if (size > text.size() || (size > 1 && (first < 0xc2 || first > 0xf4))) return 0;
-  character = size == 1 ? first : first & (0xffu >> (size + 1));
-  for (std::size_t i = 1; i < size; ++i) {
-    if ((byte(i) & 0xc0) != 0x80) return 0;
-    character = character << 6 | (byte(i) & 0x3f);
-  }
-  const bool is_overlong = (size == 3 && character < 0x800) || (size == 4 && character < 0x10000);
-  const bool is_surrogate = character >= 0xd800 && character <= 0xdfff;
-  return is_overlong || is_surrogate || character > 0x10ffff ? 0 : size;
-}
-
-/// Returns false for characters that a terminal or viewer interprets instead of displaying: controls, line
-/// and paragraph separators, and invisible formatting such as changes of text direction.
-bool is_printable(std::uint32_t character) {
-  if (character < 0x20 || (character >= 0x7f && character < 0xa0)) return false;
-  if (character >= 0x200b && character <= 0x200f) return false;
-  if (character >= 0x2028 && character <= 0x202e) return false;
-  return (character < 0x2060 || character > 0x206f) && character != 0xfeff;
-}
-
 }  // namespace
 
-void EscapedLogText::add(std::string_view foreign) {
-  const bool is_cut = foreign.size() > foreign_bytes_max;
-  foreign = foreign.substr(0, foreign_bytes_max);
-  while (!foreign.empty()) {
-    std::uint32_t character = 0;
-    const std::size_t size = decode_utf8(foreign, character);
-    if (size == 0 || !is_printable(character)) {
-      for (const char byte : foreign.substr(0, std::max<std::size_t>(size, 1))) {
-        text_ += "\\x";
-        crdt::append_hexadecimal(text_, static_cast<unsigned char>(byte), 2);
-      }
-    } else {
-      if (character == '"' || character == '\\') text_ += '\\';
-      text_.append(foreign.substr(0, size));
-    }
-    foreign.remove_prefix(std::max<std::size_t>(size, 1));
-  }
-  if (is_cut) text_ += "…";
-}
+void EscapedLogText::add(std::string_view foreign) { text_ += text::escape(foreign); }
 
-void EscapedLogText::add(crdt::Origin origin) {
-  crdt::append_hexadecimal(text_, static_cast<std::uint64_t>(origin));
-}
+void EscapedLogText::add(crdt::Origin origin) { crdt::append_hexadecimal(text_, std::to_underlying(origin)); }
 
 void LogRateLimiter::add(SteadyMs now, Severity severity, Topic topic, std::string_view subject,
                          const EscapedLogText& words, std::vector<Log>& output) {
@@ -100,7 +57,7 @@ void LogRateLimiter::add(SteadyMs now, Severity severity, Topic topic, std::stri
 void LogRateLimiter::begin_window(SteadyMs now, Topic topic, Budget& budget, std::vector<Log>& output) {
   const bool grows = budget.folded > 0 && is_persistent(topic);
   if (budget.folded > 0) {
-    budget.last.text += " (… " + std::to_string(budget.folded) + " more)";
+    budget.last.text += std::format(" (… {} more)", budget.folded);
     output.push_back(std::exchange(budget.last, {}));
   }
   budget.length = grows ? std::min(budget.length * 2, window_max) : window;

@@ -92,9 +92,6 @@ class EscapedLogText {
 
   [[nodiscard]] const std::string& text() const { return text_; }
 
-  /// Maximum number of bytes that are logged of a string that is not a literal.
-  static constexpr std::size_t foreign_bytes_max = 320;
-
  private:
   template <std::size_t size>
   void add(const char (&literal)[size]) {

@@ -2,6 +2,7 @@
 // Thread-safe.
 #pragma once
 
+#include <cstdlib>
 #include <optional>
 #include <span>
 #include <string>
@@ -31,7 +32,8 @@ struct OptionSetter : OptionInfo {
 [[nodiscard]] bool may_hold_password(std::string_view value);
 
 /// Returns the value of an option's variable as it is, unless the variable is unset or blank.
-[[nodiscard]] std::optional<std::string> read_variable(std::string_view option);
+[[nodiscard]] std::optional<std::string> read_variable(std::string_view option,
+                                                       char* (*look_up)(const char*) = ::secure_getenv);
 
 /// Sets the options of the single variables. Throws std::invalid_argument, which names the variable.
 void apply_variables(Options& options);

@@ -35,7 +35,4 @@ class LimitedLog {
   std::string_view subject_;
 };
 
-/// Returns a client's or user's text in double quotes, shortened, with all but printable ASCII escaped.
-[[nodiscard]] std::string in_quotes(std::string_view text);
-
 }  // namespace geolru::server

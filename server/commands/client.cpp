@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "crdt/base/text.hpp"
 #include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
 
@@ -54,7 +55,7 @@ void client_list(Call& call) {
   for (const std::string_view word : has_ids ? words.subspan(3) : Arguments{})
     ids.push_back(static_cast<ClientId>(checked_integer(word, "ERR Invalid client ID")));
   std::ranges::sort(ids);
-  const std::string kind = has_type ? to_lower(words[3]) : "";
+  const std::string kind = has_type ? text::lower(words[3]) : "";
   if (has_type && kind != "normal" && kind != "pubsub" && kind != "master" && kind != "replica" &&
       kind != "slave")
     throw CommandError{"ERR Unknown client type '" + excerpt(words[3]) + "'"};

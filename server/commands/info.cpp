@@ -9,6 +9,7 @@
 
 #include <geolru/version.hpp>
 
+#include "crdt/base/text.hpp"
 #include "server/base/databases.hpp"
 #include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
@@ -24,7 +25,7 @@ class InfoText {
   /// Starts a section. Returns false if its fields are not wanted.
   bool section(std::string_view title, bool is_default = true) {
     const auto selects = [&](std::string_view word) {
-      return is_word(word, to_lower(title)) || is_word(word, "all") ||
+      return is_word(word, text::lower(title)) || is_word(word, "all") ||
              (is_default && is_word(word, "default")) || is_word(word, "everything");
     };
     if (wanted_.empty() ? !is_default : std::ranges::none_of(wanted_, selects)) return false;
@@ -214,7 +215,7 @@ void config_get(Call& call) {
   };
   std::erase_if(parameters, [&](const auto& parameter) {
     return std::ranges::none_of(call.arguments.subspan(2), [&](std::string_view pattern) {
-      return matches_glob(to_lower(pattern), parameter.first);
+      return matches_glob(text::lower(pattern), parameter.first);
     });
   });
   call.reply.map(parameters.size());
@@ -225,7 +226,7 @@ void config_get(Call& call) {
 
 std::vector<Command> top_level_commands() {
   std::vector<Command> commands = all_commands();
-  std::erase_if(commands, [](const Command& each) { return each.name.find('|') != std::string_view::npos; });
+  std::erase_if(commands, [](const Command& each) { return each.name.contains('|'); });
   return commands;
 }
 

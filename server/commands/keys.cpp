@@ -1,6 +1,7 @@
 // server/commands/keys.cpp – the commands that erase, expire and copy keys of any type.
 #include <algorithm>
 
+#include "crdt/base/text.hpp"
 #include "server/base/databases.hpp"
 #include "server/commands/table.hpp"
 
@@ -179,7 +180,7 @@ void flush(Call& call, std::string_view name, std::optional<unsigned> database) 
   const Client& client = call.client;
   call.server.flush_log.add(std::string{name} + " by client " + std::to_string(client.id) + " (" +
                             call.caller.transport().info().peer +
-                            (client.name.empty() ? "" : ", " + in_quotes(client.name)) + ") empties " +
+                            (client.name.empty() ? "" : ", " + text::quote(client.name)) + ") empties " +
                             (database ? "database " + std::to_string(*database) : "all databases") +
                             " in every region");
   call.reply.ok();

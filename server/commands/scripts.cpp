@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "crdt/base/text.hpp"
 #include "server/base/databases.hpp"
 #include "server/commands/table.hpp"
 
@@ -82,7 +83,7 @@ void eval(Call& call) {
   if (count < 0) throw CommandError{"ERR Number of keys can't be negative"};
   const std::string_view given = call.arguments[1];
   const std::string digest =
-      Script == Given::source ? interpreter.load(given) : to_lower(given.substr(0, 41));
+      Script == Given::source ? interpreter.load(given) : text::lower(given.substr(0, 41));
   if (!interpreter.knows(digest)) throw CommandError{"NOSCRIPT No matching script. Please use EVAL."};
 
   ScriptCommands commands{call, call.command.has(Command::writes) && interpreter.may_write(digest)};
@@ -98,7 +99,7 @@ void script_exists(Call& call) {
   const Interpreter& interpreter = interpreter_of(call);
   call.reply.array(call.arguments.size() - 2);
   for (const std::string_view digest : call.arguments.subspan(2))
-    call.reply.integer(interpreter.knows(to_lower(digest)));
+    call.reply.integer(interpreter.knows(text::lower(digest)));
 }
 
 void script_flush(Call& call) {

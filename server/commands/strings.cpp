@@ -222,7 +222,7 @@ std::optional<Lifetime> as_plain_set(const Request& request, std::vector<Entry>&
     return std::nullopt;
   if (!is_plain(1, is_setex ? 3 : 2)) return std::nullopt;
   const std::optional<Lifetime> lifetime = words.size() == 3 ? Lifetime{}
-                                           : is_setex        ? plain_lifetime(&in_seconds, words[2])
+                                           : is_setex ? plain_lifetime(&in_seconds, words[2])
                                                       : plain_lifetime(find_time_option(words[3]), words[4]);
   if (lifetime) entries.emplace_back(words[1], words[is_setex ? 3 : 2]);
   return lifetime;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "crdt/base/text.hpp"
 #include "server/base/databases.hpp"
 #include "server/commands/numbers.hpp"
 
@@ -51,7 +52,7 @@ bool has_set_option(Arguments arguments, std::initializer_list<std::string_view>
 
 std::vector<Command> with_groups(std::vector<Command> commands,
                                  std::initializer_list<std::vector<Command>> groups) {
-  for (const auto& group : groups) commands.insert(commands.end(), group.begin(), group.end());
+  for (const auto& group : groups) commands.append_range(group);
   std::ranges::sort(commands, {}, &Command::name);
   return commands;
 }
@@ -110,7 +111,7 @@ std::vector<Command> subcommands_of(std::string_view name) {
 }
 
 const Command* find_command(std::string_view name) {
-  const std::string lower = to_lower(name.substr(0, 64));
+  const std::string lower = text::lower(name.substr(0, 64));
   const auto found = std::ranges::lower_bound(all_commands(), lower, {}, &Command::name);
   return found != all_commands().end() && found->name == lower ? &*found : nullptr;
 }
@@ -119,11 +120,11 @@ const Command* find_command(Arguments arguments) {
   const std::string_view name = arguments[0];
   if (arguments.size() > 1 && has_subcommands(name))
     return find_command((std::string{name} + '|').append(arguments[1].substr(0, 64)));
-  return name.find('|') == std::string_view::npos ? find_command(name) : nullptr;
+  return !name.contains('|') ? find_command(name) : nullptr;
 }
 
 void list_subcommands(Call& call) {
-  const std::vector<Command> commands = subcommands_of(to_lower(call.arguments[0]));
+  const std::vector<Command> commands = subcommands_of(text::lower(call.arguments[0]));
   call.reply.array(commands.size());
   for (const Command& command : commands) {
     std::string line = to_upper(command.name);
@@ -138,10 +139,9 @@ std::string excerpt(std::string_view argument, std::size_t bytes_max) {
 }
 
 std::string why_missing(std::string_view name) {
-  const std::string word = ' ' + to_lower(excerpt(name)) + ' ';
+  const std::string word = ' ' + text::lower(excerpt(name)) + ' ';
   for (const Missing& missing : missing_commands)
-    if (missing.names.find(word) != std::string_view::npos)
-      return ": geolru-server " + std::string{missing.reason};
+    if (missing.names.contains(word)) return ": geolru-server " + std::string{missing.reason};
   return {};
 }
 

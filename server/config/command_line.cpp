@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <format>
 #include <fstream>
 #include <set>
 #include <sstream>
@@ -15,6 +16,7 @@
 
 #include <geolru/version.hpp>
 
+#include "crdt/base/text.hpp"
 #include "server/base/log.hpp"
 #include "server/config/environment.hpp"
 #include "server/config/setting_names.hpp"
@@ -24,8 +26,7 @@ namespace geolru::server {
 namespace {
 
 std::string with_separator(std::string name, char separator) {
-  std::ranges::replace_if(
-      name, [](char c) { return c == '-' || c == '_'; }, separator);
+  std::ranges::replace_if(name, [](char c) { return c == '-' || c == '_'; }, separator);
   return name;
 }
 
@@ -42,13 +43,13 @@ class ConfigFile {
       std::string_view cause = problem.description();
       cause = cause.substr(0, cause.find(cause.find(", saw") != std::string_view::npos ? ", saw" : "'"));
       refuse(problem.source(),
-             std::string{trimmed(cause)} + R"( (the file is TOML, such as: max_ttl = "24h"))");
+             std::string{text::trim(cause)} + R"( (the file is TOML, such as: max_ttl = "24h"))");
     }
   }
 
  private:
   [[noreturn]] void refuse(const toml::source_region& where, const std::string& why) const {
-    throw std::invalid_argument{path_ + ":" + std::to_string(where.begin.line) + ": " + why};
+    throw std::invalid_argument{std::format("{}:{}: {}", path_, where.begin.line, why)};
   }
 
   [[nodiscard]] std::string read() const {
@@ -85,14 +86,14 @@ class ConfigFile {
 
   void apply(const toml::table& table, const std::string& prefix) {
     for (const auto& [key, node] : table) {
-      std::string name = prefix + with_separator(to_lower(key.str()), '_');
+      std::string name = prefix + with_separator(text::lower(key.str()), '_');
       if (const toml::table* inner = node.as_table()) {
         apply(*inner, name + "_");
         continue;
       }
       for (const OtherName& alias : aliases)
         if (name == alias.name) name = alias.setting;
-      if (!seen_.insert(name).second) refuse(node.source(), in_quotes(name) + " is set twice");
+      if (!seen_.insert(name).second) refuse(node.source(), text::quote(name) + " is set twice");
       try {
         std::vector<std::string> values;
         if (const toml::array* list = node.as_array()) {
@@ -142,11 +143,12 @@ std::vector<std::string> checked_arguments(const CLI::App& app, const std::vecto
     const std::string name = word.substr(0, is_long ? word.find_first_of("= :") : 2);
     const CLI::Option* const flag = word.starts_with('-') ? app.get_option_no_throw(name) : nullptr;
     if (flag == nullptr && !is_long)
-      throw std::invalid_argument{"argument " + std::to_string(i + 1) +
-                                  " belongs to no flag; put a value with spaces in quotes, and name a "
-                                  "configuration file with --config"};
+      throw std::invalid_argument{
+          std::format("argument {} belongs to no flag; put a value with spaces in quotes, and name a "
+                      "configuration file with --config",
+                      i + 1)};
     if (flag == nullptr)
-      throw std::invalid_argument{"there is no flag " + in_quotes(name) + "; " +
+      throw std::invalid_argument{"there is no flag " + text::quote(name) + "; " +
                                   advice_for(with_separator(name.substr(2), '_'))};
     if (is_long && word.size() > name.size() && word[name.size()] != '=')
       throw std::invalid_argument{"write " + name + "=VALUE, or pass the value as an argument of its own"};

@@ -9,19 +9,19 @@
 
 #include <geolru/config.hpp>
 
+#include "crdt/base/text.hpp"
+#include "lib/config/option_table.hpp"
 #include "server/base/log.hpp"
 #include "server/config/setting_names.hpp"
-#include "server/resp/words.hpp"
 
 namespace geolru::server {
 namespace {
 
-std::string variable_of(std::string_view name) { return "GEOLRU_" + to_upper(name); }
-
-std::optional<std::string> read_variable(std::string_view name) {
-  const char* const value = std::getenv(variable_of(name).c_str());
-  if (value == nullptr || trimmed(value).empty()) return std::nullopt;
-  return std::string{trimmed(value)};
+/// Unlike a library, the server trusts its environment even if its file has capabilities.
+std::optional<std::string> read_setting(std::string_view name) {
+  return read_variable(name, std::getenv).transform([](const std::string& value) {
+    return std::string{text::trim(value)};
+  });
 }
 
 /// Returns whether a value in quotes may have worked with them, so that removing them could lock clients out,
@@ -35,7 +35,7 @@ bool must_keep_quotes(const SettingInfo& setting, const std::string& value) {
 
 /// A shell removes the quotes of NAME="value", but `docker run --env-file` keeps them.
 void remove_quotes(const SettingInfo& setting) {
-  const std::string value = read_variable(setting.name).value_or("");
+  const std::string value = read_setting(setting.name).value_or("");
   const bool is_quoted =
       value.size() >= 2 && value.front() == value.back() && (value.front() == '"' || value.front() == '\'');
   if (!is_quoted) return;
@@ -48,7 +48,7 @@ void remove_quotes(const SettingInfo& setting) {
 }
 
 void assign_variable(Settings& settings, std::string_view name, std::string_view setting) {
-  const std::optional<std::string> value = read_variable(name);
+  const std::optional<std::string> value = read_setting(name);
   if (!value) return;
   try {
     assign(settings, setting, std::array{*value});
@@ -61,12 +61,12 @@ void assign_variable(Settings& settings, std::string_view name, std::string_view
 
 std::string config_path_from_environment() {
   remove_quotes({.name = "config", .type = "PATH"});
-  return read_variable("config").value_or("");
+  return read_setting("config").value_or("");
 }
 
 void assign_from_environment(Settings& settings) {
   for (const OtherName& each : redis_names)
-    if (read_variable(each.name))
+    if (read_setting(each.name))
       log(LogLevel::warning, variable_of(each.name) + " is ignored; " + advice_for(each.name));
   for (const OtherName& alias : aliases) {
     remove_quotes({.name = alias.name});
@@ -77,7 +77,7 @@ void assign_from_environment(Settings& settings) {
     remove_quotes(setting);
     // Kubernetes sets GEOLRU_PORT to such a URL in every pod if a service is called "geolru".
     const bool is_service =
-        setting.type == "PORT" && read_variable(setting.name).value_or("").starts_with("tcp://");
+        setting.type == "PORT" && read_setting(setting.name).value_or("").starts_with("tcp://");
     if (!setting.is_of_cache && !is_service) assign_variable(settings, setting.name, setting.name);
   }
   std::vector<std::string_view> names{"config"};

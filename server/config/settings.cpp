@@ -13,6 +13,7 @@
 
 #include <geolru/config.hpp>
 
+#include "crdt/base/text.hpp"
 #include "server/base/databases.hpp"
 #include "server/base/log.hpp"
 #include "server/config/setting_names.hpp"
@@ -25,7 +26,7 @@ namespace {
 using Text = std::string_view;
 
 [[noreturn]] void refuse_value(Text text, Text wanted) {
-  throw std::invalid_argument{in_quotes(text) + " is not " + std::string{wanted}};
+  throw std::invalid_argument{text::quote(text) + " is not " + std::string{wanted}};
 }
 
 unsigned read_number(Text text, unsigned least, unsigned most, Text wanted, int base = 10) {
@@ -167,7 +168,7 @@ SettingInfo find_setting(Text name) {
   const std::vector<SettingInfo> all = all_settings();
   const auto found = std::ranges::find(all, name, &SettingInfo::name);
   if (found != all.end()) return *found;
-  throw std::invalid_argument{"there is no setting " + in_quotes(name) + "; " + advice_for(name)};
+  throw std::invalid_argument{"there is no setting " + text::quote(name) + "; " + advice_for(name)};
 }
 
 /// People put a secret where the path of its file belongs. So the error shows only a path whose first folder
@@ -178,7 +179,7 @@ void check_readable(Text setting, const std::string& path) {
   const std::string first_part = path.substr(0, path.find('/', path.find_first_not_of('/')));
   const bool is_path = access(first_part.c_str(), F_OK) == 0 || (path.starts_with('/') && path.size() < 16);
   throw std::invalid_argument{std::string{setting} + ": cannot read " +
-                              (is_path ? in_quotes(path) : "the file") + ": " + std::strerror(cause) +
+                              (is_path ? text::quote(path) : "the file") + ": " + std::strerror(cause) +
                               (is_path ? "" : " (the file is missing, or the value is not a path)")};
 }
 
@@ -187,12 +188,12 @@ std::string read_password(const std::string& setting, const std::string& path, b
   std::ifstream file{path};
   std::string line;
   std::getline(file, line);
-  check_encoding(setting + ": " + in_quotes(path), line);
-  constexpr Text byte_order_mark = "\xef\xbb\xbf";
-  const Text password = trimmed(Text{line}.substr(line.starts_with(byte_order_mark) ? 3 : 0));
+  check_encoding(setting + ": " + text::quote(path), line);
+  const Text password = text::trim(line);
   const bool is_blank = may_be_empty && !file.bad() && (file >> std::ws).eof();
   if (password.empty() && !is_blank)
-    throw std::invalid_argument{setting + ": the first line of " + in_quotes(path) + " must be the password"};
+    throw std::invalid_argument{setting + ": the first line of " + text::quote(path) +
+                                " must be the password"};
   return std::string{password};
 }
 
@@ -211,7 +212,7 @@ void check_exposure(const Settings& settings) {
   for (const std::string& host : settings.bind) {
     if (!is_loopback(host) && is_open)
       throw std::invalid_argument{
-          "bind: everyone who reaches " + in_quotes(host) +
+          "bind: everyone who reaches " + text::quote(host) +
           " could read and write all keys; set password or password_file, or serve only tls_port with "
           "client_tls_ca and port = off"};
   }
@@ -250,7 +251,7 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
   if (info.type != "LIST" && values.size() != 1)
     throw std::invalid_argument{std::string{name} + " takes one value, not a list"};
   if (name == "secrets") {  // A secret may contain the separators of a list.
-    if (std::ranges::any_of(values, [](Text secret) { return secret.find(',') != Text::npos; }))
+    if (std::ranges::any_of(values, [](Text secret) { return secret.contains(','); }))
       log(LogLevel::warning,
           "secrets: a value with a comma counts as one secret, unlike in GEOLRU_SECRETS; for several "
           "secrets, repeat the flag or write a TOML array");
@@ -259,18 +260,18 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
   }
   std::string lines;
   for (const std::string& value : values) lines += value + '\n';
-  if (info.is_of_cache) return set_option(settings.cache, name, trimmed(lines));
+  if (info.is_of_cache) return set_option(settings.cache, name, text::trim(lines));
   try {
     std::ranges::find(own_settings, name, [](const OwnSetting& each) {
       return each.info.name;
-    })->set(settings, trimmed(lines));
+    })->set(settings, text::trim(lines));
   } catch (const std::invalid_argument& problem) {
     throw std::invalid_argument{std::string{name} + ": " + problem.what()};
   }
 }
 
 void check_encoding(const std::string& file, std::string_view text) {
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") || text.find('\0') != Text::npos)
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") || text.contains('\0'))
     throw std::invalid_argument{file + " is UTF-16 or binary; save it as UTF-8"};
 }
 

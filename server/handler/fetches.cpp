@@ -83,7 +83,7 @@ void Fetches::gather_also(const std::vector<std::string>& keys, std::optional<st
   if (++further_rounds_ > further_rounds_max)
     throw CommandError{"ERR the script goes on reading keys that other nodes may hold; declare them in KEYS"};
   if (further_rounds_ > 2 && decided && results_.contains(*decided) && knows(*decided)) pinned_ = decided;
-  further_keys_.insert(further_keys_.end(), keys.begin(), keys.end());
+  further_keys_.append_range(keys);
   has_asked_ = false;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "crdt/base/text.hpp"
 #include "server/base/databases.hpp"
 #include "server/base/log.hpp"
 
@@ -94,7 +95,7 @@ std::string Keyspace::name_to_log(std::string_view key) const {
   const std::ptrdiff_t listed =
       std::max(longest_match(options_.session_keys, key), longest_match(options_.kept_keys, key));
   const std::string name =
-      in_quotes(client_key(listed < 0 ? key : key.substr(0, static_cast<std::size_t>(listed))));
+      text::quote(client_key(listed < 0 ? key : key.substr(0, static_cast<std::size_t>(listed))));
   return (listed < 0 ? "" : "with the prefix ") + name + " in database " + std::to_string(database_of(key));
 }
 

@@ -14,10 +14,12 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <format>
 #include <set>
 #include <stdexcept>
 #include <system_error>
 
+#include "crdt/base/text.hpp"
 #include "server/base/log.hpp"
 #include "server/resp/words.hpp"
 
@@ -42,7 +44,7 @@ Address parse_ip(std::string host, std::uint16_t port) {
     address.v6.sin6_family = AF_INET6;
     address.v6.sin6_port = htons(port);
   } else {
-    throw std::invalid_argument{"cannot listen on " + in_quotes(host) +
+    throw std::invalid_argument{"cannot listen on " + text::quote(host) +
                                 ": write an IP address without a port, localhost or *"};
   }
   return address;
@@ -96,7 +98,7 @@ Socket bind_to(const Address& address) {
 }
 
 bool is_abandoned(const Address& address) {
-  struct stat status {};
+  struct stat status{};
   if (lstat(address.local.sun_path, &status) != 0 || !S_ISSOCK(status.st_mode)) return false;
   const Socket probe = open_stream(AF_UNIX);
   return connect(probe.get(), &address.any, sizeof address.local) != 0 && errno == ECONNREFUSED;
@@ -112,8 +114,8 @@ void check_host(const std::string& host) { parse_ip(addresses_of(host).front(), 
 
 void check_socket_path(const std::string& path) {
   if (path.size() >= sizeof(sockaddr_un::sun_path))
-    throw std::invalid_argument{"unix_socket: the path may have " +
-                                std::to_string(sizeof(sockaddr_un::sun_path) - 1) + " bytes"};
+    throw std::invalid_argument{
+        std::format("unix_socket: the path may have {} bytes", sizeof(sockaddr_un::sun_path) - 1)};
 }
 
 bool is_loopback(const std::string& host) {

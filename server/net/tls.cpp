@@ -7,6 +7,7 @@
 #include <cstring>
 #include <stdexcept>
 
+#include "crdt/base/text.hpp"
 #include "server/base/log.hpp"
 #include "server/resp/parser.hpp"
 
@@ -24,13 +25,13 @@ std::string take_tls_error() {
 
 void require_loaded(int result, const std::string& setting, const std::string& path) {
   if (result != 1)
-    throw std::invalid_argument{setting + ": cannot use " + in_quotes(path) + ": " + take_tls_error()};
+    throw std::invalid_argument{setting + ": cannot use " + text::quote(path) + ": " + take_tls_error()};
 }
 
 void use_key(SSL_CTX* context, const TlsFiles& files) {
   const auto refuse = [&](const std::string& why) {
     ERR_clear_error();
-    throw std::invalid_argument{"client_tls_key: " + in_quotes(files.key) + " " + why};
+    throw std::invalid_argument{"client_tls_key: " + text::quote(files.key) + " " + why};
   };
   const std::unique_ptr<BIO, decltype(&BIO_free)> file{BIO_new_file(files.key.c_str(), "r"), BIO_free};
   require_loaded(file != nullptr, "client_tls_key", files.key);
@@ -45,7 +46,7 @@ void use_key(SSL_CTX* context, const TlsFiles& files) {
   if (is_encrypted) refuse("is encrypted; remove its passphrase with `openssl pkey`");
   if (!key) refuse("holds no private key in PEM form");
   if (X509_check_private_key(SSL_CTX_get0_certificate(context), key.get()) != 1)
-    refuse("does not match the certificate in " + in_quotes(files.certificate));
+    refuse("does not match the certificate in " + text::quote(files.certificate));
   require_loaded(SSL_CTX_use_PrivateKey(context, key.get()), "client_tls_key", files.key);
 }
 

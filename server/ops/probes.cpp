@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <array>
+#include <format>
 #include <sstream>
 #include <stdexcept>
 
@@ -25,7 +26,7 @@ constexpr std::size_t members_file_lines_max = 6;
 
 struct MetricInfo {
   std::string_view name;
-  Metric Metrics::*member;
+  Metric Metrics::* member;
   std::string_view help;
 };
 
@@ -154,7 +155,7 @@ Probes::Readiness Probes::readiness(const Probed* node) const {
   for (const Problem& problem : health.problems) answer.body += problem.code + ": " + problem.text + "\n";
   if (!health.ready) {
     answer.body +=
-        "copying the data of the cluster: " + std::to_string(node->cache.stats().copy_percent) + " % done\n";
+        std::format("copying the data of the cluster: {} % done\n", node->cache.stats().copy_percent);
   } else if (answer.body.starts_with("joining") && !has_problem(health, "snapshot_unconfirmed")) {
     answer.body += "the copy is complete; taking this member's share of the keys from its neighbours\n";
   }

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <array>
 #include <clocale>
-#include <cstdio>
 #include <cwchar>
 #include <filesystem>
+#include <format>
 #include <iomanip>
 #include <set>
 #include <sstream>
@@ -15,6 +15,7 @@
 
 #include <geolru/config.hpp>
 
+#include "crdt/base/text.hpp"
 #include "server/base/databases.hpp"
 #include "server/base/log.hpp"
 
@@ -50,8 +51,8 @@ std::optional<std::size_t> columns_of(std::string_view text) {
 /// it cannot shift the columns or send commands to a terminal.
 std::string as_cell(std::string_view name) {
   if (name.empty()) return "-";
-  if (!columns_of(name)) return in_quotes(name);
-  return name.find(' ') == name.npos ? std::string{name} : (std::ostringstream{} << std::quoted(name)).str();
+  if (!columns_of(name)) return text::quote(name);
+  return !name.contains(' ') ? std::string{name} : (std::ostringstream{} << std::quoted(name)).str();
 }
 
 std::string counted(std::size_t count, const std::string& noun) {
@@ -60,10 +61,7 @@ std::string counted(std::size_t count, const std::string& noun) {
 
 std::string size_text(std::size_t bytes) {
   const int shift = bytes >> 30 != 0 ? 30 : bytes >> 20 != 0 ? 20 : 10;
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), "%.1f %ciB", static_cast<double>(bytes) / (1 << shift),
-                "KMG"[shift / 10 - 1]);
-  return text.data();
+  return std::format("{:.1f} {}iB", static_cast<double>(bytes) / (1 << shift), "KMG"[shift / 10 - 1]);
 }
 
 std::string table_text(const std::vector<Row>& rows) {
@@ -114,7 +112,7 @@ std::string members_text(const std::vector<Member>& members, const Options& opti
                                                               : "-";
     rows.push_back({as_cell(member.region), as_cell(member.zone), as_cell(member.name),
                     as_cell(member.address), round_trip,
-                    has_lag ? "<=" + std::to_string(member.lag.count()) + " ms" : "-",
+                    has_lag ? std::format("<={} ms", member.lag.count()) : "-",
                     member.capacity_bytes != 0 ? size_text(member.capacity_bytes) : "-", state});
   }
   return table_text(rows);
@@ -130,10 +128,8 @@ std::string percent_encoded(std::string_view text, std::string_view also_plain =
   std::string encoded;
   for (const char c : text) {
     const bool is_plain = (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-                          c == '-' || c == '.' || c == '_' || also_plain.find(c) != std::string_view::npos;
-    std::array<char, 4> escape{};
-    std::snprintf(escape.data(), escape.size(), "%%%02X", static_cast<unsigned char>(c));
-    is_plain ? encoded += c : encoded += escape.data();
+                          c == '-' || c == '.' || c == '_' || also_plain.contains(c);
+    encoded += is_plain ? std::string(1, c) : std::format("%{:02X}", static_cast<unsigned char>(c));
   }
   return encoded;
 }
@@ -165,7 +161,7 @@ std::vector<std::string> hosts_for_workers(const Cache& cache, const Options& op
   if (std::ranges::count_if(members, is_found) > 1) return hosts;
   for (const std::string& list : options.seeds) {
     for (const std::string& seed : parse_address_list(list)) {
-      const bool has_port = seed.find(':') != std::string::npos && !seed.ends_with(']');
+      const bool has_port = seed.contains(':') && !seed.ends_with(']');
       if (const std::string address = has_port ? seed : seed + ":7400"; !far_seeds.contains(address))
         add(address);
     }
@@ -232,16 +228,17 @@ std::string status_text(const Cache& cache, const Options& options) {
 
   std::string text = problems != 0 ? "DEGRADED: " + counted(problems, "problem") + ", "
                      : health.warm ? "OK: "
-                                   : "JOINING: " + std::to_string(stats.copy_percent) + " % copied, ";
+                                   : std::format("JOINING: {} % copied, ", stats.copy_percent);
   text += counted(alive, "member") + " alive in " + counted(regions.size(), "region") + " of cluster " +
           as_cell(options.cluster);
   if (!unmatched.empty()) text += "; unmatched prefixes: " + std::to_string(unmatched.size());
   text += '\n' + remarks + members_text(members, options);
-  text += "\nThis node holds " + size_text(stats.bytes) + " of " + size_text(stats.capacity_bytes) + " (" +
-          std::to_string(stats.bytes / std::max<std::size_t>(stats.capacity_bytes / 100, 1)) + " %) in " +
-          counted(stats.entries, "value") + ", and has " + counted(health.followers, "follower") + ".\n";
+  text += std::format("\nThis node holds {} of {} ({} %) in {}, and has {}.\n", size_text(stats.bytes),
+                      size_text(stats.capacity_bytes),
+                      stats.bytes / std::max<std::size_t>(stats.capacity_bytes / 100, 1),
+                      counted(stats.entries, "value"), counted(health.followers, "follower"));
   if (!options.kept_keys.empty())
-    text += "Kept keys fill " + std::to_string(stats.kept_percent) + " % of their room.\n";
+    text += std::format("Kept keys fill {} % of their room.\n", stats.kept_percent);
   return lists.size() > 1 ? text + table_text(lists) : text;
 }
 

@@ -6,6 +6,7 @@
 #include <condition_variable>
 #include <cstdlib>
 
+#include "crdt/base/text.hpp"
 #include "server/base/log.hpp"
 
 namespace geolru::server {
@@ -59,7 +60,7 @@ std::jthread report_to_systemd(const Probes& probes) {
   if (path.size() < sizeof(sockaddr_un::sun_path) && (path.front() == '/' || path.front() == '@'))
     return std::jthread{report_progress, std::cref(probes), path};
   log(LogLevel::warning,
-      "NOTIFY_SOCKET is ignored, because " + in_quotes(path) + " is no address of a Unix socket");
+      "NOTIFY_SOCKET is ignored, because " + text::quote(path) + " is no address of a Unix socket");
   return {};
 }
 

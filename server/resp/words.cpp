@@ -34,22 +34,10 @@ bool matches_element(std::string_view pattern, std::size_t& at, char c) {
 
 }  // namespace
 
-std::string to_lower(std::string_view text) {
-  std::string lower{text};
-  for (char& c : lower) c = to_lower(c);
-  return lower;
-}
-
 std::string to_upper(std::string_view text) {
   std::string upper{text};
   for (char& c : upper) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
   return upper;
-}
-
-std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view blanks = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
-  return text.substr(0, text.find_last_not_of(blanks) + 1);
 }
 
 std::optional<std::int64_t> to_integer(std::string_view text) {

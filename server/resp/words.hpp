@@ -8,18 +8,16 @@
 #include <string>
 #include <string_view>
 
+#include "crdt/base/text.hpp"
+
 namespace geolru::server {
 
-[[nodiscard]] constexpr char to_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
-[[nodiscard]] std::string to_lower(std::string_view text);
 [[nodiscard]] std::string to_upper(std::string_view text);
-
-[[nodiscard]] std::string_view trimmed(std::string_view text);
 
 /// Returns whether `argument` is `lower_case` in any case.
 [[nodiscard]] inline bool is_word(std::string_view argument, std::string_view lower_case) {
   return std::equal(argument.begin(), argument.end(), lower_case.begin(), lower_case.end(),
-                    [](char given, char wanted) { return to_lower(given) == wanted; });
+                    [](char given, char wanted) { return text::lower(given) == wanted; });
 }
 
 /// Parses a decimal number without spaces, a plus sign or leading zeros.

@@ -72,7 +72,7 @@ int redis_call(lua_State* lua) {
 int error_reply(lua_State* lua) {
   std::string_view text = checked_text(lua, 1);
   text.remove_prefix(text.starts_with('-'));
-  const bool has_code = text.find(' ') != std::string_view::npos;
+  const bool has_code = text.contains(' ');
   push_tagged(lua, "err", (has_code ? "" : "ERR ") + std::string{text});
   return 1;
 }
@@ -207,7 +207,7 @@ std::string Interpreter::load(std::string_view source) {
   const std::string_view flags = source.substr(0, source.starts_with("#!lua") ? source.find('\n') : 0);
   source.remove_prefix(flags.size());
   const std::string adapted = adapt_source(source);
-  Script script{.last_use = ++uses_, .may_write = flags.find("no-writes") == std::string_view::npos};
+  Script script{.last_use = ++uses_, .may_write = !flags.contains("no-writes")};
   lua_State* const lua = lua_.get();
   protect([&] {
     if (luaL_loadbufferx(lua, adapted.data(), adapted.size(), chunk_name, "t") != LUA_OK)

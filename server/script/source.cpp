@@ -34,7 +34,7 @@ void append_quoted(std::string& to, std::string_view quoted) {
   constexpr std::string_view known = "abfnrtv\\\"'\r\n0123456789";
   for (std::size_t i = 0; i < quoted.size(); ++i) {
     const bool is_escape = quoted[i] == '\\' && i + 1 < quoted.size();
-    if (is_escape && known.find(quoted[++i]) != std::string_view::npos) to += '\\';
+    if (is_escape && known.contains(quoted[++i])) to += '\\';
     to += quoted[i];
   }
 }

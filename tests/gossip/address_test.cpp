@@ -95,6 +95,7 @@ TEST_CASE("address: what no host could be called is refused", "[address]") {
   }
   using namespace std::string_view_literals;
   CHECK_FALSE(parse_host_port("a\0b:1"sv));
+  CHECK_FALSE(parse_host_port("10.0.0.1\0b:1"sv));
 }
 
 TEST_CASE("address: names end at 253 characters, labels at 63", "[address]") {

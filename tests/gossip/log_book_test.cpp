@@ -1,5 +1,6 @@
 #include "gossip/core/log_book.hpp"
 
+#include "crdt/base/text.hpp"
 #include "tests/gossip/helpers.hpp"
 #include "tests/support/catch.hpp"
 
@@ -23,17 +24,16 @@ std::string shown(std::string_view foreign) { return EscapedLogText{foreign}.tex
 
 TEST_CASE("log: a peer's bytes cannot end a line, steer a terminal or pass for other words", "[log]") {
   CHECK(shown("plain, Größe, 東京, 😀") == "plain, Größe, 東京, 😀");
-  CHECK(shown("a\nb\r\tc") == "a\\x0ab\\x0d\\x09c");
-  CHECK(shown(std::string_view{"\0\x1b[2J\x7f", 6}) == "\\x00\\x1b[2J\\x7f");
+  CHECK(shown("a\nb\r\tc") == R"(a\nb\r\tc)");
+  CHECK(shown(std::string_view{"\0\x1b[2J\x7f", 6}) == R"(\u{0}\u{1b}[2J\u{7f})");
   CHECK(shown("say \"hi\" \\n") == "say \\\"hi\\\" \\\\n");
-  CHECK(shown("\xc2\x85 \xe2\x80\xa8 \xe2\x80\xae \xef\xbb\xbf") ==
-        "\\xc2\\x85 \\xe2\\x80\\xa8 \\xe2\\x80\\xae \\xef\\xbb\\xbf");
+  CHECK(shown("\xc2\x85 \xe2\x80\xa8 \xe2\x80\xae \xef\xbb\xbf") == R"(\u{85} \u{2028} \u{202e} \u{feff})");
   // Cut short, continued without a beginning, overlong, surrogates, beyond the last character.
   for (const char* invalid : {"\xc3", "\x80", "\xc0\xaf", "\xe0\x80\xaf", "\xf0\x80\x80\xaf", "\xed\xa0\x80",
                               "\xf4\x90\x80\x80", "\xf8\x88\x80\x80\x80", "\xff", "\xe2\x82"}) {
     const std::string text = shown(invalid);
-    CHECK(text.find_first_not_of("\\x0123456789abcdef") == std::string::npos);
-    CHECK(text.size() == 4 * std::string_view{invalid}.size());
+    CHECK(text.find_first_not_of("\\x{}0123456789abcdef") == std::string::npos);
+    CHECK(text.size() == 6 * std::string_view{invalid}.size());
   }
   for (int byte = 0; byte < 256; ++byte) {
     const std::string text = shown(std::string(1, static_cast<char>(byte)));
@@ -45,10 +45,9 @@ TEST_CASE("log: a peer's bytes cannot end a line, steer a terminal or pass for o
 }
 
 TEST_CASE("log: what is not a literal is shown up to a bound", "[log]") {
-  CHECK(shown(std::string(EscapedLogText::foreign_bytes_max, 'x')).size() ==
-        EscapedLogText::foreign_bytes_max);
-  CHECK(shown(std::string(100'000, 'x')) == std::string(EscapedLogText::foreign_bytes_max, 'x') + "…");
-  CHECK(shown(std::string(100'000, '\n')).size() <= 4 * EscapedLogText::foreign_bytes_max + 3);
+  CHECK(shown(std::string(geolru::text::shown_bytes_max, 'x')).size() == geolru::text::shown_bytes_max);
+  CHECK(shown(std::string(100'000, 'x')) == std::string(geolru::text::shown_bytes_max, 'x') + "…");
+  CHECK(shown(std::string(100'000, '\x1b')).size() <= 6 * geolru::text::shown_bytes_max + 3);
 }
 
 TEST_CASE("log: a line that repeats is told a few times a minute, and then how often it was not", "[log]") {

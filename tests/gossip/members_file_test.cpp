@@ -90,7 +90,7 @@ TEST_CASE("members file: a member says why it ignores one", "[snapshot]") {
       {Recalled{file, noted_at + 24h + 1ms}, "over a day old"},
       {Recalled{file, noted_at - 501ms}, "from the future"},
       {Recalled{file, noted_at, 0x2d}, "of another name"},
-      {Recalled{snapshot::write_members(of_staging)}, R"(the cluster "staging\x0a")"}};
+      {Recalled{snapshot::write_members(of_staging)}, R"(the cluster "staging\n")"}};
   for (const auto& [recalled, reason] : cases) {
     CHECK_THAT(recalled.line, Catch::Contains(reason));
     CHECK_FALSE(recalled.options.restart.remembered);

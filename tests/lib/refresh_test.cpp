@@ -122,7 +122,7 @@ TEST_CASE("refresh: an exception that no caller receives is logged, once a minut
     due.clock->advance(1min);
     due.cache.get_or_load_async("k", promises.loader(), {});  // The destructor ends this load.
   }
-  CHECK(causes == std::vector<std::string>{R"("first\x0a")", R"("stale")"});
+  CHECK(causes == std::vector<std::string>{R"("first\n")", R"("stale")"});
 }
 
 TEST_CASE("refresh: one that fails keeps the value, and the pause doubles up to ten seconds", "[lib]") {

@@ -229,4 +229,4 @@ def test_only_a_hash_whose_rewrites_send_much_is_logged(server, client):
     client.pipeline([["HSET", f"small:{number // 2}", number, "." * 10_000] for number in range(400)])
     assert "rewrites" not in server.log()
     client.pipeline([["SELECT", 2], *(["HSET", "index\n", number, "." * 10_000] for number in range(100))])
-    assert server.log().count('the rewrites of the hash "index\\x0a" in database 2') == 1
+    assert server.log().count('the rewrites of the hash "index\\n" in database 2') == 1

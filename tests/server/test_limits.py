@@ -94,7 +94,7 @@ def test_text_of_clients_is_escaped_in_the_log(server):
     client("CLIENT", "SETNAME", 'a"b')
     client.send(b"*1\r\n\x1b[2J")
     client.read()
-    eventually(lambda: "\\x1b" in server.log())
+    eventually(lambda: "\\u{1b}" in server.log())
     assert "\x1b" not in server.log() and '"a\\"b"' in server.log()
 
 

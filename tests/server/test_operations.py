@@ -35,7 +35,7 @@ def test_the_status_prints_names_as_written_unless_they_could_mislead_a_terminal
                          "--kept-keys", "a\u202e,b\udcc3,c\u0303,d\x1b")
     text = server.connect()("GEOLRU.STATUS").decode()
     assert "\nREGION     ZONE      NAME" in text and '\nsão-paulo  "東京 1"  n ' in text
-    assert all(cell in text for cell in (r'"a\xe2\x80\xae*"', r'"b\xc3*"', " c\u0303* ", r'"d\x1b*"'))
+    assert all(cell in text for cell in (r'"a\u{202e}*"', r'"b\x{c3}*"', " c\u0303* ", r'"d\u{1b}*"'))
 
 
 def test_the_status_begins_with_the_problems(world):

@@ -125,6 +125,6 @@ DEFENCES = [
      [("gossip/transport/net/connection.cpp", " || pieces_ == pieces_per_turn_max", "")],
      ["transport compression: a bomb expands"]),
     ("attack: names that forge lines of the log",
-     [("gossip/core/log_book.cpp", "if (size == 0 || !is_printable(character)) {", "if (size == 0) {")],
+     [("gossip/core/log_book.cpp", "text_ += text::escape(foreign);", "text_ += foreign;")],
      ["gossip log: a peer's bytes", "gossip handshake: neither a name nor a goodbye"]),
 ]
