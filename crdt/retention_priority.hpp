@@ -36,6 +36,7 @@ template <typename Row>
   count = std::min(count, rows.size());
   std::ranges::nth_element(rows, rows.begin() + static_cast<std::ptrdiff_t>(count));
   std::vector<Row> least;
+  least.reserve(count);
   for (std::size_t i = 0; i < count; ++i) least.push_back(rows[i].row);
   return least;
 }

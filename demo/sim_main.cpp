@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cmath>
 #include <filesystem>
+#include <format>
 #include <fstream>
 #include <iomanip>
 #include <iostream>
@@ -138,19 +139,18 @@ class Records {
 };
 
 Verdict verdict_of(const Report& report) {
-  Verdict verdict{.run = std::to_string(report.nodes) + " nodes in " + std::to_string(report.regions.size()) +
-                         " regions, seed " + std::to_string(report.seed),
-                  .good = report.good()};
+  Verdict verdict{
+      .run = std::format("{} nodes in {} regions, seed {}", report.nodes, report.regions.size(), report.seed),
+      .good = report.good()};
   if (!report.violation.empty()) {
     verdict.text = report.violation;
   } else if (!report.agreed) {
-    verdict.text = "No agreement. The first of " + std::to_string(report.disagreements) +
-                   " disagreements: " + report.first_disagreement;
+    verdict.text = std::format("No agreement. The first of {} disagreements: {}", report.disagreements,
+                               report.first_disagreement);
   } else {
-    verdict.text = "All held, after each of " + std::to_string(report.steps_checked) + " steps. " +
-                   std::to_string(report.agreed_after.count() / 1000) +
-                   " ms after the last operation all nodes agreed on " +
-                   std::to_string(report.keys_compared) + " keys.";
+    verdict.text = std::format(
+        "All held, after each of {} steps. {} ms after the last operation all nodes agreed on {} keys.",
+        report.steps_checked, report.agreed_after.count() / 1000, report.keys_compared);
   }
   return verdict;
 }
@@ -158,10 +158,9 @@ Verdict verdict_of(const Report& report) {
 Verdict verdict_of(const Faults& faults, const Outcome& outcome) {
   std::uint64_t steps = 0;
   for (const auto& [name, count] : outcome.tally) steps = name == "steps checked" ? count : steps;
-  Verdict verdict{.run = "Seed " + std::to_string(outcome.seed) + " of the swarm", .good = outcome.ok};
-  verdict.text = outcome.ok
-                     ? "All held, after each of " + std::to_string(steps) + " steps, and all nodes agreed."
-                     : outcome.problem;
+  Verdict verdict{.run = std::format("Seed {} of the swarm", outcome.seed), .good = outcome.ok};
+  verdict.text = outcome.ok ? std::format("All held, after each of {} steps, and all nodes agreed.", steps)
+                            : outcome.problem;
   verdict.text += "\n\nThe cluster: " + faults.describe();
   return verdict;
 }
@@ -341,7 +340,7 @@ int run_seeds(const Arguments& arguments) {
   }
   std::cout << "\nseeds that checked each promise:\n";
   for (const auto& [name, count] : seeds) {
-    if (name.find(" checked") != name.npos || name.find(" timed on") != name.npos)
+    if (name.contains(" checked") || name.contains(" timed on"))
       std::cout << "  " << name << ": " << count << " (" << 100 * count / done << " %)\n";
   }
   std::cout << done << " seeds run, " << failed << " failed\n";
@@ -402,8 +401,8 @@ void add_plan_options(CLI::App& app, Arguments& arguments) {
 
   app.option_defaults()->group("Load");
   app.add_option("--trace", plan.trace,
-                 "Requests from a file (key size ttl t_ms; a header may add region and op), plain, gzip or "
-                 "zstd, instead of Zipf; - is standard input")
+                 "Requests from a file (key size ttl t_ms; a header may add region and op), plain or "
+                 "compressed, instead of Zipf; - is standard input")
       ->type_name("FILE")
       ->check([](const std::string& file) { return file == "-" ? std::string{} : CLI::ExistingFile(file); });
   app.add_option(

@@ -22,7 +22,7 @@ constexpr std::chrono::seconds flush_max{1};
 
 /// Returns 0 or the error number. The thread blocks SIGXFSZ, so a limit on the size of files is only an error.
 int overwrite(int file, std::string_view bytes) {
-  struct stat status {};
+  struct stat status{};
   if (::fstat(file, &status) == 0 && status.st_nlink == 0) return ENOENT;  // Somebody has deleted it.
   const ssize_t written = ::pwrite(file, bytes.data(), bytes.size(), 0);
   if (written < 0) return errno;

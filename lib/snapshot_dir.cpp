@@ -47,7 +47,7 @@ void make_directories(const std::filesystem::path& path) {
   std::filesystem::path partial;
   for (const auto& part : path) {
     partial /= part;
-    struct stat status {};
+    struct stat status{};
     if (::stat(partial.c_str(), &status) == 0) continue;
     if (::mkdir(partial.c_str(), S_IRWXU) != 0 && errno != EEXIST) throw_errno("cannot be created");
   }
@@ -84,7 +84,7 @@ rlim_t file_size_limit() {
 }
 
 bool exists_in(int directory, const char* name) {
-  struct stat status {};
+  struct stat status{};
   return ::fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
@@ -123,7 +123,7 @@ void SnapshotDir::open_and_lock() {
 /// Takes all access from other users, unless the directory also serves other purposes, as /tmp does. The
 /// snapshot itself is private in either case.
 void SnapshotDir::restrict_access() const {
-  struct stat status {};
+  struct stat status{};
   if (::fstat(directory_.get(), &status) != 0 || (status.st_mode & S_ISVTX) != 0) return;
   std::error_code error;
   for (std::filesystem::directory_iterator each{path_, error}, end; each != end; each.increment(error)) {
@@ -138,7 +138,7 @@ void SnapshotDir::restrict_access() const {
 /// snapshot gets its name only when it is complete, but a kill or a power cut can leave the other two files empty
 /// or filled with zeros.
 bool SnapshotDir::is_foreign(const char* name) const {
-  struct stat status {};
+  struct stat status{};
   if (::fstatat(directory_.get(), name, &status, AT_SYMLINK_NOFOLLOW) != 0) return false;
   if (!S_ISREG(status.st_mode)) return true;
   const FileDescriptor file = open_file(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
@@ -176,8 +176,7 @@ bool SnapshotDir::has_changed_after_members() const {
   const auto modified = [](const struct stat& status) {
     return std::chrono::seconds{status.st_mtim.tv_sec} + std::chrono::nanoseconds{status.st_mtim.tv_nsec};
   };
-  struct stat directory {
-  }, file{};
+  struct stat directory{}, file{};
   return ::fstat(directory_.get(), &directory) == 0 &&
          ::fstatat(directory_.get(), MembersFile::name, &file, AT_SYMLINK_NOFOLLOW) == 0 &&
          modified(directory) - modified(file) > gossip::RememberedCluster::interval;
@@ -193,7 +192,7 @@ off_t SnapshotDir::mark_load() {
         "there; delete it, or give the cache a snapshot_dir of its own");
     return 0;
   }
-  struct stat left {};
+  struct stat left{};
   if (::fstatat(directory_.get(), aside_name, &left, 0) == 0 && !exists_in(directory_.get(), snapshot_name)) {
     log(Severity::warning, "there is no snapshot in ", Quoted{path_},
         ", because the last save failed or was interrupted. See the end of that run's log, and allow a stop "
@@ -223,7 +222,7 @@ std::optional<gossip::snapshot::Restored> SnapshotDir::load(crdt::EngineStore& s
           "loading it was interrupted twice; check the memory limit, and the time allowed for a start"};
     const FileDescriptor file = open_file(snapshot_name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
     if (!file) throw_errno("opening it failed");
-    struct stat status {};
+    struct stat status{};
     if (::fstat(file.get(), &status) != 0 || status.st_uid != ::geteuid())
       throw UnusableFileError{"it belongs to another user"};
     gossip::ProgressLogger progress{gossip::EscapedLogText{"loading the snapshot"}, gossip::steady_now(),
@@ -257,7 +256,7 @@ void SnapshotDir::recall_members(bool is_run_void, crdt::WallMs now, crdt::Ms ma
     return do_without("no cache has written it, or this user cannot read it");
   try {
     FileDescriptor file = open_file(MembersFile::name, O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK);
-    struct stat status {};
+    struct stat status{};
     if (!file || ::fstat(file.get(), &status) != 0) throw_errno("opening it failed");
     if (status.st_uid != ::geteuid()) return do_without("it belongs to another user");
     std::string bytes(gossip::snapshot::members_bytes_max, '\0');

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <format>
 #include <set>
 #include <stdexcept>
 #include <thread>
@@ -98,10 +99,10 @@ void await_writes(const TestRegion& reader, const TestRegion& writer, const crdt
       arrivals = now_arrived;
       progressed_at = Steady::now();
     } else if (Steady::now() - progressed_at >= settle_patience) {
-      throw std::runtime_error{"geolru: the TestCluster does not settle: " + text::quote(reader.name) +
-                               " still lacks writes of " + text::quote(writer.name) +
-                               ", and has received none for " + std::to_string(settle_patience.count()) +
-                               " s; the log of the caches may say why"};
+      throw std::runtime_error{
+          std::format("geolru: the TestCluster does not settle: {} still lacks writes of {}, and has "
+                      "received none for {} s; the log of the caches may say why",
+                      text::quote(reader.name), text::quote(writer.name), settle_patience.count())};
     }
     std::this_thread::sleep_until(next_try);
   }

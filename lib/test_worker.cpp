@@ -1,6 +1,7 @@
 #include "lib/test_worker.hpp"
 
 #include <chrono>
+#include <format>
 #include <stdexcept>
 #include <thread>
 #include <utility>
@@ -97,10 +98,10 @@ void TestWorker::await(const std::function<bool()>& holds, std::string_view fail
     const std::uint64_t before = std::exchange(updates, updates_from_member(cache_));
     if (updates != before && !cache_.health().ready) progressed_at = Steady::now();
     if (Steady::now() - progressed_at >= worker_patience) {
-      throw std::runtime_error{"geolru: the TestCluster does not settle: the worker of " +
-                               text::quote(region_) + " " + std::string{failure} + " for " +
-                               std::to_string(worker_patience.count()) +
-                               " s; the log of the caches may say why"};
+      throw std::runtime_error{
+          std::format("geolru: the TestCluster does not settle: the worker of {} {} for {} s; the log of the "
+                      "caches may say why",
+                      text::quote(region_), failure, worker_patience.count())};
     }
     std::this_thread::sleep_for(worker_retry.after(tries));
   }

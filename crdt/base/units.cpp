@@ -22,7 +22,7 @@ class QuantityReader {
       : input_{input}, what_{what}, advice_{advice}, rest_{trim(input)} {
     if (rest_.empty()) fail("it is empty");
     if (rest_.starts_with('-')) fail("it is negative");
-    if (rest_.find(',') != std::string_view::npos)
+    if (rest_.contains(','))
       fail("a comma is ambiguous (use a point for a fraction, and nothing between thousands)");
     skip("+");
   }

@@ -127,7 +127,7 @@ int main(int argc, char** argv) {
     geolru::Options given{.region = argv[3], .listen = ":7400", .seeds = {argv + 4, argv + argc}};
     given.log = geolru::log_to_stderr;  // Without a log, a node with a wrong secret is silent.
     Database database{argv[2]};
-    Service service{database, static_cast<std::uint16_t>(std::atoi(argv[1])), options_from_env(given)};
+    Service service{database, static_cast<std::uint16_t>(std::stoi(argv[1])), options_from_env(given)};
     while (sigwaitinfo(&end, nullptr) < 0) continue;  // SIGSTOP and SIGCONT interrupt the wait.
     service.cache.drain(5s);  // The neighbours take this node's keys, so that they need not be loaded again.
     return 0;

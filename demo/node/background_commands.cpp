@@ -1,6 +1,7 @@
 // The commands about what runs beside the others: replays and latency probes.
 #include <algorithm>
 #include <array>
+#include <format>
 #include <map>
 #include <stdexcept>
 
@@ -59,7 +60,7 @@ Json replay(Node& node, const Arguments& arguments) {
   const auto share = text::parse_count(share_text.substr(0, slash), "share");
   const auto of = text::parse_count(share_text.substr(slash + 1), "number of shares");
   if (share >= of)
-    throw std::invalid_argument{"shares count from 0: share=0/" + std::to_string(of) + " is the first"};
+    throw std::invalid_argument{std::format("shares count from 0: share=0/{} is the first", of)};
 
   ReplayOptions options{.factor = parse_factor(settings["factor"]), .writer = node.name + ' '};
   options.compress = settings["compress"].empty() ? options.factor : parse_factor(settings["compress"]);

@@ -33,8 +33,7 @@ void add_flag_of(CLI::App& app, Options& options, const OptionSetter& option) {
     }
   };
   if (option.type == OptionInfo::Type::boolean) {
-    app.add_flag_function(
-        flags, [set](std::int64_t count) { set(count > 0 ? "true" : "false"); }, help);
+    app.add_flag_function(flags, [set](std::int64_t count) { set(count > 0 ? "true" : "false"); }, help);
   } else if (option.type != OptionInfo::Type::list) {
     app.add_option_function<std::string>(flags, set, help)->type_name(std::string{option.type_name()});
   } else {

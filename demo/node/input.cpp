@@ -16,7 +16,7 @@ void note_signal(int) { signalled = 1; }
 }  // namespace
 
 Input::Input() {
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = note_signal;
   sigaction(SIGTERM, &action, nullptr);
   sigaction(SIGINT, &action, nullptr);

@@ -4,11 +4,13 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <format>
 #include <fstream>
 #include <map>
 #include <set>
 #include <sstream>
 #include <stdexcept>
+#include <utility>
 
 #include <geolru/metrics.hpp>
 
@@ -36,13 +38,9 @@ void if_member(Node& node, const std::function<void(MemberEngine&, Now)>& call) 
   });
 }
 
-std::string hex(std::uint64_t number) {
-  std::array<char, 17> text{};
-  std::snprintf(text.data(), text.size(), "%016llx", static_cast<unsigned long long>(number));
-  return text.data();
-}
+std::string hex(std::uint64_t number) { return std::format("{:016x}", number); }
 
-std::string hex(crdt::Origin origin) { return hex(static_cast<std::uint64_t>(origin)); }
+std::string hex(crdt::Origin origin) { return hex(std::to_underlying(origin)); }
 
 const char* to_text(MemberState state) {
   switch (state) {
@@ -168,7 +166,7 @@ Json links(Node& node, const Arguments&) {
   Json rows = Json::array();
   if_member(node, [&](const MemberEngine& engine, Now) {
     for (const gossip::LinkView& link : engine.links()) {
-      rows.push_back({{"link", static_cast<std::uint64_t>(link.id)},
+      rows.push_back({{"link", std::to_underlying(link.id)},
                       {"peer", link.peer},
                       {"region", link.region},
                       {"origin", hex(link.origin)},
@@ -247,7 +245,7 @@ Json dump(Node& node, const Arguments& arguments) {
     if (slot.meta.hash == crdt::clear_hash) continue;
     const bool served = store.serves(slot, now);
     const char* state = served ? "live" : slot.meta.deleted ? "erased" : "stub";
-    out << hex(static_cast<std::uint64_t>(slot.meta.hash)) << '\t' << slot.meta.as_of.raw << '\t'
+    out << hex(std::to_underlying(slot.meta.hash)) << '\t' << slot.meta.as_of.raw << '\t'
         << hex(slot.meta.stamp.origin) << '\t' << state << '\t'
         << slot.meta.expires().time_since_epoch().count();
     if (served) {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <format>
 #include <iomanip>
-#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,9 +38,7 @@ void print_table(std::ostream& out, const std::vector<Cells>& rows) {
 }
 
 std::string fixed(double number, int decimals, const char* unit = "") {
-  std::ostringstream text;
-  text << std::fixed << std::setprecision(decimals) << number << unit;
-  return text.str();
+  return std::format("{:.{}f}{}", number, decimals, unit);
 }
 
 std::string share_text(std::uint64_t part, std::uint64_t whole) {

@@ -1,9 +1,9 @@
 // demo/report/print.cpp – see print.hpp.
 #include "demo/report/print.hpp"
 
-#include <cstdarg>
-#include <cstdio>
+#include <format>
 #include <nlohmann/json.hpp>
+#include <ostream>
 #include <string>
 
 #include "demo/report/answer.hpp"
@@ -16,112 +16,89 @@ namespace {
 
 double percent(std::uint64_t part, std::uint64_t whole) { return 100 * ratio(part, whole); }
 
-std::string formatted(const char* format, va_list values) {
-  char text[1024];
-  std::vsnprintf(text, sizeof text, format, values);
-  return text;
-}
-
-[[gnu::format(printf, 1, 2)]] std::string text(const char* format, ...) {
-  va_list values;
-  va_start(values, format);
-  std::string all = formatted(format, values);
-  va_end(values);
-  return all;
-}
-
-[[gnu::format(printf, 2, 3)]] void row(std::ostream& out, const char* format, ...) {
-  va_list values;
-  va_start(values, format);
-  out << formatted(format, values) << '\n';
-  va_end(values);
-}
-
 std::uint64_t by_own_region(const RegionReport& r) { return r.by_this_node + r.by_neighbour; }
 double share_of_pooled(const RegionReport& r) { return ratio(by_own_region(r), r.pooled_hits); }
 /// How often each key was loaded that had to be.
 double loads_per_key(const RegionReport& r) { return ratio(r.loads, r.loads - r.duplicate_loads); }
 
 void print_reads(std::ostream& out, const Report& r) {
-  row(out, "\n%-16s %10s %10s %10s %10s %12s %8s %10s %7s", "reads answered", "gets", "sets", "this node",
-      "own region", "other region", "loader", "pooled LRU", "of it");
+  std::println(out, "\n{:16} {:>10} {:>10} {:>10} {:>10} {:>12} {:>8} {:>10} {:>7}", "reads answered", "gets",
+               "sets", "this node", "own region", "other region", "loader", "pooled LRU", "of it");
   for (const RegionReport& g : r.regions) {
     const bool is_pooled = g.pooled_entries != 0;
-    const std::string pooled = is_pooled ? text("%.1f%%", percent(g.pooled_hits, g.gets)) : "-";
-    const std::string share = is_pooled ? text("%.3f", share_of_pooled(g)) : "-";
-    row(out, "%-16s %10llu %10llu %9.1f%% %9.1f%% %11.1f%% %7.1f%% %10s %7s", g.name.c_str(),
-        static_cast<unsigned long long>(g.gets), static_cast<unsigned long long>(g.sets),
-        percent(g.by_this_node, g.gets), percent(by_own_region(g), g.gets),
-        percent(g.by_other_region, g.gets), percent(g.by_loader, g.gets), pooled.c_str(), share.c_str());
+    const std::string pooled = is_pooled ? std::format("{:.1f}%", percent(g.pooled_hits, g.gets)) : "-";
+    const std::string share = is_pooled ? std::format("{:.3f}", share_of_pooled(g)) : "-";
+    std::println(out, "{:16} {:10} {:10} {:9.1f}% {:9.1f}% {:11.1f}% {:7.1f}% {:>10} {:>7}", g.name, g.gets,
+                 g.sets, percent(g.by_this_node, g.gets), percent(by_own_region(g), g.gets),
+                 percent(g.by_other_region, g.gets), percent(g.by_loader, g.gets), pooled, share);
   }
 }
 
 void print_read_times(std::ostream& out, const Report& r) {
-  row(out, "\n%-16s %12s %12s %12s %12s", "time of a read", "mean", "p50", "p99", "max");
-  const auto print_row = [&out](const char* name, const Delays& d) {
-    row(out, "%-16s %9.2f ms %9.2f ms %9.2f ms %9.2f ms", name, ms(d.mean), ms(d.p50), ms(d.p99), ms(d.max));
+  std::println(out, "\n{:16} {:>12} {:>12} {:>12} {:>12}", "time of a read", "mean", "p50", "p99", "max");
+  const auto print_row = [&out](std::string_view name, const Delays& d) {
+    std::println(out, "{:16} {:9.2f} ms {:9.2f} ms {:9.2f} ms {:9.2f} ms", name, ms(d.mean), ms(d.p50),
+                 ms(d.p99), ms(d.max));
   };
-  for (const RegionReport& g : r.regions) print_row(g.name.c_str(), g.read_time);
+  for (const RegionReport& g : r.regions) print_row(g.name, g.read_time);
   print_row("all regions", r.read_time);
 }
 
 void print_misses(std::ostream& out, const Report& r) {
-  row(out, "\n%-16s %10s %9s %9s %10s %9s %9s %10s %9s", "misses", "own region", "p50", "p99", "other", "p50",
-      "p99", "loads", "per key");
+  std::println(out, "\n{:16} {:>10} {:>9} {:>9} {:>10} {:>9} {:>9} {:>10} {:>9}", "misses", "own region",
+               "p50", "p99", "other", "p50", "p99", "loads", "per key");
   for (const RegionReport& g : r.regions) {
-    row(out, "%-16s %10llu %6.2f ms %6.2f ms %10llu %6.1f ms %6.1f ms %10llu %9.3f", g.name.c_str(),
-        static_cast<unsigned long long>(g.fetched_near.count), ms(g.fetched_near.p50), ms(g.fetched_near.p99),
-        static_cast<unsigned long long>(g.fetched_far.count), ms(g.fetched_far.p50), ms(g.fetched_far.p99),
-        static_cast<unsigned long long>(g.loads), loads_per_key(g));
+    std::println(out, "{:16} {:10} {:6.2f} ms {:6.2f} ms {:10} {:6.1f} ms {:6.1f} ms {:10} {:9.3f}", g.name,
+                 g.fetched_near.count, ms(g.fetched_near.p50), ms(g.fetched_near.p99), g.fetched_far.count,
+                 ms(g.fetched_far.p50), ms(g.fetched_far.p99), g.loads, loads_per_key(g));
   }
 }
 
 void print_regions(std::ostream& out, const Report& r) {
-  row(out, "\n%-16s %16s %16s %18s %12s", "region", "staleness max", "during faults", "bytes per write",
-      "and node");
+  std::println(out, "\n{:16} {:>16} {:>16} {:>18} {:>12}", "region", "staleness max", "during faults",
+               "bytes per write", "and node");
   for (const RegionReport& g : r.regions) {
-    row(out, "%-16s %13.1f ms %13.1f ms %18.0f %12.0f", g.name.c_str(), ms(g.staleness_healthy),
-        ms(g.staleness_faults), ratio(g.bytes_inside, r.writes), ratio(g.bytes_inside, r.writes * g.nodes));
+    std::println(out, "{:16} {:13.1f} ms {:13.1f} ms {:18.0f} {:12.0f}", g.name, ms(g.staleness_healthy),
+                 ms(g.staleness_faults), ratio(g.bytes_inside, r.writes),
+                 ratio(g.bytes_inside, r.writes * g.nodes));
   }
 }
 
 void print_pairs(std::ostream& out, const Report& r) {
-  row(out, "\n%-16s %-16s %10s %9s %9s %9s %9s %11s %7s", "written in", "readable in", "one way", "writes",
-      "p50", "p99", "max", "after fault", "max");
+  std::println(out, "\n{:16} {:16} {:>10} {:>9} {:>9} {:>9} {:>9} {:>11} {:>7}", "written in", "readable in",
+               "one way", "writes", "p50", "p99", "max", "after fault", "max");
   for (const PairReport& p : r.pairs) {
-    row(out, "%-16s %-16s %7.2f ms %9llu %6.1f ms %6.1f ms %6.1f ms %11llu %5.1f s", p.from.c_str(),
-        p.to.c_str(), ms(p.one_way), static_cast<unsigned long long>(p.arrived.count), ms(p.arrived.p50),
-        ms(p.arrived.p99), ms(p.arrived.max), static_cast<unsigned long long>(p.late), ms(p.late_max) / 1000);
+    std::println(out, "{:16} {:16} {:7.2f} ms {:9} {:6.1f} ms {:6.1f} ms {:6.1f} ms {:11} {:5.1f} s", p.from,
+                 p.to, ms(p.one_way), p.arrived.count, ms(p.arrived.p50), ms(p.arrived.p99),
+                 ms(p.arrived.max), p.late, ms(p.late_max) / 1000);
   }
 }
 
 void print_links(std::ostream& out, const Report& r) {
-  row(out, "\n%-18s %-18s %10s %12s %12s", "from", "to", "messages", "bytes", "bytes/s");
+  std::println(out, "\n{:18} {:18} {:>10} {:>12} {:>12}", "from", "to", "messages", "bytes", "bytes/s");
   const double seconds = ms(r.duration) / 1000;
   for (const LinkReport& l : r.links) {
-    row(out, "%-18s %-18s %10llu %12llu %12.0f", l.from.c_str(), l.to.c_str(),
-        static_cast<unsigned long long>(l.frames), static_cast<unsigned long long>(l.bytes),
-        static_cast<double>(l.bytes) / seconds);
+    std::println(out, "{:18} {:18} {:10} {:12} {:12.0f}", l.from, l.to, l.frames, l.bytes,
+                 static_cast<double>(l.bytes) / seconds);
   }
 }
 
 void print_nodes(std::ostream& out, const Report& r) {
-  row(out, "\n%-18s %12s %12s %12s", "node at the end", "entries", "bytes", "evictions");
+  std::println(out, "\n{:18} {:>12} {:>12} {:>12}", "node at the end", "entries", "bytes", "evictions");
   for (const NodeReport& n : r.stores) {
-    row(out, "%-18s %12llu %12llu %12llu%s", n.name.c_str(), static_cast<unsigned long long>(n.entries),
-        static_cast<unsigned long long>(n.bytes), static_cast<unsigned long long>(n.evictions),
-        n.is_up ? "" : " down");
+    std::println(out, "{:18} {:12} {:12} {:12}{}", n.name, n.entries, n.bytes, n.evictions,
+                 n.is_up ? "" : " down");
   }
 }
 
 void print_verdict(std::ostream& out, const Report& r) {
   if (!r.violation.empty()) out << r.violation << '\n';
   if (r.agreed) {
-    row(out, "agreement %.1f ms after the last operation: %zu keys compared, 0 disagreements",
-        ms(r.agreed_after), r.keys_compared);
+    std::println(out, "agreement {:.1f} ms after the last operation: {} keys compared, 0 disagreements",
+                 ms(r.agreed_after), r.keys_compared);
   } else {
-    row(out, "NO AGREEMENT: %zu keys compared, %zu disagreements, the first: %s", r.keys_compared,
-        r.disagreements, r.first_disagreement.c_str());
+    std::println(out, "NO AGREEMENT: {} keys compared, {} disagreements, the first: {}", r.keys_compared,
+                 r.disagreements, r.first_disagreement);
   }
 }
 
@@ -209,24 +186,23 @@ nlohmann::json to_json(const RegionReport& g) {
 void print(std::ostream& out, const Report& r, bool with_details) {
   print_trace(out, r);
   if (r.sample < 1) {
-    row(out,
-        "seed %llu: %u nodes of %zu bytes in %zu regions, %.1f s of virtual time after %.1f s to warm up",
-        static_cast<unsigned long long>(r.seed), r.nodes, r.capacity_bytes, r.regions.size(),
-        ms(r.duration) / 1000, ms(r.warm_up) / 1000);
+    std::println(
+        out,
+        "seed {}: {} nodes of {} bytes in {} regions, {:.1f} s of virtual time after {:.1f} s to warm up",
+        r.seed, r.nodes, r.capacity_bytes, r.regions.size(), ms(r.duration) / 1000, ms(r.warm_up) / 1000);
     print_answer(out, r);
     if (!r.good()) print_verdict(out, r);
     return;
   }
-  row(out,
-      "seed %llu: %u nodes in %zu regions, %.1f s of virtual time after %.1f s to warm up, %llu messages, "
-      "%llu steps checked",
-      static_cast<unsigned long long>(r.seed), r.nodes, r.regions.size(), ms(r.duration) / 1000,
-      ms(r.warm_up) / 1000, static_cast<unsigned long long>(r.messages),
-      static_cast<unsigned long long>(r.steps_checked));
-  row(out,
-      "evicted %llu, expired %llu; values sent by anti-entropy: %llu; no store took up more than %zu bytes",
-      static_cast<unsigned long long>(r.evictions), static_cast<unsigned long long>(r.expirations),
-      static_cast<unsigned long long>(r.values_by_anti_entropy), r.store_bytes_max);
+  std::println(
+      out,
+      "seed {}: {} nodes in {} regions, {:.1f} s of virtual time after {:.1f} s to warm up, {} messages, "
+      "{} steps checked",
+      r.seed, r.nodes, r.regions.size(), ms(r.duration) / 1000, ms(r.warm_up) / 1000, r.messages,
+      r.steps_checked);
+  std::println(out,
+               "evicted {}, expired {}; values sent by anti-entropy: {}; no store took up more than {} bytes",
+               r.evictions, r.expirations, r.values_by_anti_entropy, r.store_bytes_max);
   print_answer(out, r);
   print_reads(out, r);
   print_read_times(out, r);
@@ -239,17 +215,17 @@ void print(std::ostream& out, const Report& r, bool with_details) {
   }
   out << '\n';
   if (const CrossingReport& c = r.crossings; c.writes != 0) {
-    row(out, "a write crossed into another region %.3f times on average, at %.0f bytes (%llu crossings)",
+    std::println(
+        out, "a write crossed into another region {:.3f} times on average, at {:.0f} bytes ({} crossings)",
         static_cast<double>(c.records) / static_cast<double>(c.writes),
-        static_cast<double>(c.bytes) / static_cast<double>(c.records),
-        static_cast<unsigned long long>(c.records));
+        static_cast<double>(c.bytes) / static_cast<double>(c.records), c.records);
   }
   for (const HealReport& h : r.heals) {
     if (h.caught_up) {
-      row(out, "healed at %.1f s: all nodes held what the others wrote %.1f ms later", ms(h.at) / 1000,
-          ms(h.caught_up_after));
+      std::println(out, "healed at {:.1f} s: all nodes held what the others wrote {:.1f} ms later",
+                   ms(h.at) / 1000, ms(h.caught_up_after));
     } else {
-      row(out, "healed at %.1f s: not caught up before the end", ms(h.at) / 1000);
+      std::println(out, "healed at {:.1f} s: not caught up before the end", ms(h.at) / 1000);
     }
   }
   print_verdict(out, r);

@@ -11,7 +11,7 @@ namespace {
 
 std::uint64_t weight(Origin self, Origin member) {
   const std::uint64_t of_member = Random{static_cast<std::uint64_t>(member)}.next();
-  return Random{static_cast<std::uint64_t>(self) ^ of_member}.next();
+  return Random{std::to_underlying(self) ^ of_member}.next();
 }
 
 }  // namespace

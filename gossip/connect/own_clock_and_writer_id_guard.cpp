@@ -1,5 +1,7 @@
 #include "gossip/connect/own_clock_and_writer_id_guard.hpp"
 
+#include <format>
+
 namespace geolru::gossip {
 
 OwnClockAndWriterIdGuard::OwnClockAndWriterIdGuard(Context& context, Now now, ClusterState& cluster,
@@ -64,7 +66,7 @@ void OwnClockAndWriterIdGuard::check_own_clock(Now now) {
     if (cluster_.clock_skew.wait_out_lead(now)) enter_quarantine(now);
     return;
   }
-  new_incarnation(now, "its hybrid clock is " + std::to_string(ahead.count()) + " ms ahead of its wall time",
+  new_incarnation(now, std::format("its hybrid clock is {} ms ahead of its wall time", ahead.count()),
                   Keep::nothing);
 }
 

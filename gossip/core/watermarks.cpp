@@ -100,6 +100,7 @@ bool Watermarks::was_member(Origin origin) const {
 
 void Watermarks::drop(std::size_t count, const crdt::PriorityOf& priority_of) {
   std::vector<crdt::Droppable<std::size_t>> rows;
+  rows.reserve(stamps_.size());
   for (std::size_t i = 0; i < stamps_.size(); ++i)
     rows.push_back({priority_of(stamps_[i].first), stamps_[i].second, i});
   std::vector<bool> dropped(stamps_.size());

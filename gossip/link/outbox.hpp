@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "gossip/core/types.hpp"
 #include "gossip/link/links.hpp"
@@ -36,9 +37,7 @@ class Outbox {
   /// This bit is set in the id of each request that this node makes on behalf of a follower. add() queues the
   /// result of such a request for take_for_followers(), instead of passing it out of the engine.
   static constexpr std::uint64_t follower_bit = std::uint64_t{1} << 63;
-  [[nodiscard]] static bool is_for_follower(auto id) {
-    return (static_cast<std::uint64_t>(id) & follower_bit) != 0;
-  }
+  [[nodiscard]] static bool is_for_follower(auto id) { return (std::to_underlying(id) & follower_bit) != 0; }
   template <typename Result>
   void add(Result output) {
     if constexpr (requires { output.id; }) {

@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace geolru::gossip::snapshot {
 namespace {
@@ -103,7 +104,7 @@ void put_time(FileBlockWriter& out, WallMs time) {
 
 void put_origins(FileBlockWriter& out, const std::vector<Origin>& origins) {
   out.put(static_cast<std::uint32_t>(origins.size()));
-  for (const Origin origin : origins) out.put(static_cast<std::uint64_t>(origin));
+  for (const Origin origin : origins) out.put(std::to_underlying(origin));
 }
 
 std::string_view take_name(FileBlockReader& in) { return in.take_bytes(in.take<std::uint8_t>()); }

@@ -28,7 +28,7 @@ std::uint8_t flags_of(const RememberedCluster& remembered) {
 }
 
 void put_run(FileBlockWriter& out, const RememberedCluster::Run& run) {
-  out.put(static_cast<std::uint64_t>(run.origin));
+  out.put(std::to_underlying(run.origin));
   if (run.last_write) out.put(run.last_write->raw);
   put_origins(out, run.members);
 }

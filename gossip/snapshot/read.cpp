@@ -3,6 +3,7 @@
 #include <array>
 #include <limits>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "gossip/snapshot/blocks.hpp"
@@ -184,7 +185,7 @@ SavedRecord take_record(FileBlockReader& in, const crdt::EngineStore& store, Hlc
 /// the true horizon in place of its hash.
 void correct_gc_horizon(Stamps& gc_horizons, const crdt::Meta& stub) {
   for (auto& [origin, at] : gc_horizons)
-    if (origin == stub.stamp.origin) at = std::min(at, Hlc{static_cast<std::uint64_t>(stub.hash)});
+    if (origin == stub.stamp.origin) at = std::min(at, Hlc{std::to_underlying(stub.hash)});
   std::erase_if(gc_horizons, [](const auto& row) { return row.second.is_zero(); });
 }
 

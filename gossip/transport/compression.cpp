@@ -76,7 +76,7 @@ class ZstdDecompressor final : public Decompressor {
     missing_magic_ = missing_magic_.subspan(count);
     if (!error_.empty()) return;
     input_.erase(input_.begin(), input_.begin() + static_cast<std::ptrdiff_t>(std::exchange(consumed_, 0)));
-    input_.insert(input_.end(), bytes.begin(), bytes.end());
+    input_.append_range(bytes);
   }
 
   [[nodiscard]] bool has_more() const override {

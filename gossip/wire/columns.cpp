@@ -1,6 +1,7 @@
 #include "gossip/wire/columns.hpp"
 
 #include <cstring>
+#include <utility>
 
 #include "crdt/base/check.hpp"
 #include "gossip/wire/bounds.hpp"
@@ -70,7 +71,7 @@ void fill_content(const std::vector<crdt::Outgoing>& records, const RecordSizes&
     const std::uint8_t flagged = flags(record);
     flag.add(flagged);
     if (!has_inline_value(flagged)) {
-      hashes.set(hash++, static_cast<std::uint64_t>(record.meta.hash));
+      hashes.set(hash++, std::to_underlying(record.meta.hash));
       if (flagged == flag_large) large_sizes.add(record.block->value().size());
       continue;
     }

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <capnp/message.h>
@@ -23,7 +24,7 @@ constexpr std::size_t list_words(std::size_t count) {
   return words(count * sizeof(Element));
 }
 
-constexpr std::uint64_t to_wire(Origin origin) { return static_cast<std::uint64_t>(origin); }
+constexpr std::uint64_t to_wire(Origin origin) { return std::to_underlying(origin); }
 
 /// Fills a list in order. A one-entry list stands for a column of equal values, so add() stays on that entry.
 template <typename Builder>

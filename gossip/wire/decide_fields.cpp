@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "gossip/wire/columns.hpp"
@@ -35,10 +36,10 @@ std::size_t words_beside_records(const DecideAnswer& answer) {
 void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   const crdt::Operation& operation = from.operation;
   const crdt::EntryPlan plan = plan_of(operation);
-  to.setId(static_cast<std::uint64_t>(from.id));
-  to.setCondition(static_cast<std::uint8_t>(operation.condition));
-  to.setAction(static_cast<std::uint8_t>(operation.action));
-  to.setRenewal(static_cast<std::uint8_t>(operation.renewal));
+  to.setId(std::to_underlying(from.id));
+  to.setCondition(std::to_underlying(operation.condition));
+  to.setAction(std::to_underlying(operation.action));
+  to.setRenewal(std::to_underlying(operation.renewal));
   to.setKeepsExpiry(operation.keeps_expiry);
   to.setIsSave(operation.is_save);
   to.setConfirms(from.confirms);
@@ -97,8 +98,8 @@ ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const Deco
 }
 
 void fill_fields(const DecideAnswer& from, schema::DecideAnswer::Builder to) {
-  to.setId(static_cast<std::uint64_t>(from.id));
-  to.setRuling(static_cast<std::uint8_t>(from.outcome));
+  to.setId(std::to_underlying(from.id));
+  to.setRuling(std::to_underlying(from.outcome));
   to.setIsConfirming(from.is_confirming);
   if (!from.attributes.empty()) to.setAttributes(data_of(from.attributes));
   if (from.taken)

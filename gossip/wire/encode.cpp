@@ -390,7 +390,7 @@ Frame encode_one(const Fetched& fetched, bool may_pack = false) {
 }
 
 void fill_wanted(const KeyVersion& from, auto to) {
-  to.setHash(static_cast<std::uint64_t>(from.hash));
+  to.setHash(std::to_underlying(from.hash));
   to.setAsOf(from.version.as_of.raw);
   to.setOrigin(to_wire(from.version.origin));
 }
@@ -500,7 +500,7 @@ Frame encode_one(const CatchUpNotice& notice) {
 
 Frame encode_one(const Candidacy& candidacy) {
   return build_packed(&Root::initCandidacy, 0, [&](auto to) {
-    to.setRank(static_cast<std::uint8_t>(candidacy.rank));
+    to.setRank(std::to_underlying(candidacy.rank));
     to.setTerm(candidacy.term);
     to.setYieldsTo(candidacy.yields_to);
     to.setAfter(candidacy.after.raw);
@@ -511,8 +511,8 @@ Frame encode_one(const Candidacy& candidacy) {
 
 Frame encode_one(const Confirmation& confirmation) {
   return build_packed(&Root::initConfirmation, 0, [&](auto to) {
-    to.setId(static_cast<std::uint64_t>(confirmation.id));
-    to.setKind(static_cast<std::uint8_t>(confirmation.kind));
+    to.setId(std::to_underlying(confirmation.id));
+    to.setKind(std::to_underlying(confirmation.kind));
     to.setWrite(confirmation.write.raw);
   });
 }
@@ -540,7 +540,7 @@ Frame encode_one(const FollowerUpdate& update) {
 Frame encode_one(const Repetition& part) {
   const RecordSizes sizes{part.records};
   return build(&Root::initRepetition, sizes.message_words(), [&](auto to) {
-    to.setId(static_cast<std::uint64_t>(part.id));
+    to.setId(std::to_underlying(part.id));
     to.setDeadline(part.deadline.raw);
     to.setSentTo(static_cast<std::uint64_t>(part.sent_to));
     fill(part.records, sizes, to.initRecords());
@@ -552,7 +552,7 @@ Frame encode_one(const Claim& claim) {
   const std::string_view loaded = claim.result.value ? claim.result.value->value() : std::string_view{};
   GEOLRU_CHECK(loaded.size() <= limits::whole_value_bytes_max);
   return build(&Root::initClaim, sizes.message_words() + words(loaded.size()), [&](auto to) {
-    to.setHash(static_cast<std::uint64_t>(claim.hash));
+    to.setHash(std::to_underlying(claim.hash));
     to.setKind(static_cast<schema::ClaimKind>(claim.kind));
     to.setAsOf(claim.above.as_of.raw);
     to.setOrigin(to_wire(claim.above.origin));

@@ -1,5 +1,6 @@
 // gossip/wire/follower_fields.cpp – encodes and decodes the fields of the messages of follower_messages.hpp.
 #include <algorithm>
+#include <utility>
 
 #include "gossip/wire/columns.hpp"
 #include "gossip/wire/decide_fields.hpp"
@@ -10,9 +11,9 @@ namespace geolru::gossip {
 namespace {
 
 void fill_stub(const crdt::Meta& from, schema::FollowerUpdate::Stub::Builder to) {
-  to.setHash(static_cast<std::uint64_t>(from.hash));
+  to.setHash(std::to_underlying(from.hash));
   to.setStamp(from.stamp.hlc.raw);
-  to.setOrigin(static_cast<std::uint64_t>(from.stamp.origin));
+  to.setOrigin(std::to_underlying(from.stamp.origin));
   to.setAsOf(from.as_of.raw);
   to.setTtlMs(from.ttl_ms);
   to.setDeleted(from.deleted);
@@ -65,8 +66,8 @@ struct ForwardedCallFields {
   Kind operator()(const forwarded::Leave&) { return Kind::leave; }
   Kind operator()(const forwarded::Probe&) { return Kind::probe; }
   Kind operator()(const forwarded::Read& read) {
-    to.setNumber(static_cast<std::uint64_t>(read.kind));
-    to.setDetail(static_cast<std::uint8_t>(read.purpose));
+    to.setNumber(std::to_underlying(read.kind));
+    to.setDetail(std::to_underlying(read.purpose));
     if (read.load_time) to.setLoadTimeUs(read.load_time->count());
     return read.is_look ? Kind::look : Kind::fetch;
   }
@@ -76,18 +77,18 @@ struct ForwardedCallFields {
     return load.mode == shared ? Kind::load : load.mode == alone ? Kind::load_alone : Kind::reload;
   }
   Kind operator()(const forwarded::Loaded& loaded) {
-    to.setNumber(static_cast<std::uint64_t>(loaded.load));
-    to.setDetail(static_cast<std::uint8_t>(loaded.result));
+    to.setNumber(std::to_underlying(loaded.load));
+    to.setDetail(std::to_underlying(loaded.result));
     if (loaded.source) to.setSourceMs(std::max(loaded.source->time_since_epoch(), Ms{0}).count());
     to.setIsSourceReported(loaded.is_reported);
     return Kind::loaded;
   }
   Kind operator()(const Wait& wait) {
-    to.setGoal(static_cast<std::uint8_t>(wait.goal));
+    to.setGoal(std::to_underlying(wait.goal));
     to.setRegions(static_cast<std::uint16_t>(std::min(wait.wanted.regions, std::size_t{UINT16_MAX})));
     to.setNeighbours(static_cast<std::uint16_t>(std::min(wait.wanted.neighbours, std::size_t{UINT16_MAX})));
     to.setAwaited(wait.write.hlc.raw);
-    to.setWriter(static_cast<std::uint64_t>(wait.write.origin));
+    to.setWriter(std::to_underlying(wait.write.origin));
     return Kind::wait;
   }
   Kind operator()(const forwarded::Noticed& noticed) {
@@ -143,9 +144,9 @@ void fill_fields(const FollowerCall& from, schema::FollowerCall::Builder to) {
   const std::span<const crdt::KeyHash> keys = hashes_of(from);
   auto hashes = to.initHashes(static_cast<unsigned>(keys.size()));
   for (unsigned i = 0; i < hashes.size(); ++i) hashes.set(i, static_cast<std::uint64_t>(keys[i]));
-  to.setWriter(static_cast<std::uint64_t>(from.late_member));
+  to.setWriter(std::to_underlying(from.late_member));
   to.setKind(static_cast<std::uint8_t>(std::visit(ForwardedCallFields{to}, from.forwarded)));
-  to.setReach(static_cast<std::uint8_t>(from.terms.reach));
+  to.setReach(std::to_underlying(from.terms.reach));
   to.setAloneIfUnreachable(from.terms.alone_if_unreachable);
   to.setIsAlone(from.terms.is_alone);
   to.setHasFetched(from.terms.has_fetched);
@@ -193,14 +194,14 @@ void fill_fields(const FollowerUpdate& from, schema::FollowerUpdate::Builder to)
   to.setEpoch(from.epoch);
   to.setDropsAll(from.drops_all);
   to.setWantsReads(from.wants_reads);
-  to.setId(static_cast<std::uint64_t>(from.id));
-  to.setOutcome(static_cast<std::uint8_t>(from.outcome));
+  to.setId(std::to_underlying(from.id));
+  to.setOutcome(std::to_underlying(from.outcome));
   to.setIsConfirming(from.is_confirming);
   to.setWasAlone(from.was_alone);
   to.setIsTaken(from.is_taken);
   to.setHasRow(from.has_row);
   to.setWrite(from.write.hlc.raw);
-  to.setWriter(static_cast<std::uint64_t>(from.write.origin));
+  to.setWriter(std::to_underlying(from.write.origin));
   if (!from.record) return;
   fill_stub(from.record->meta, to.initRecord());
   to.setIsValued(from.record->has_value);

@@ -1,5 +1,7 @@
 #include "gossip/wire/frame.hpp"
 
+#include <format>
+
 #include "gossip/wire/bounds.hpp"
 #include "gossip/wire/codec.hpp"
 
@@ -52,7 +54,7 @@ void FrameReader::feed(std::span<const std::byte> bytes) {
     buffer_.erase(buffer_.begin(), buffer_.begin() + static_cast<std::ptrdiff_t>(begin_));
     begin_ = 0;
   }
-  buffer_.insert(buffer_.end(), bytes.begin(), bytes.end());
+  buffer_.append_range(bytes);
 }
 
 std::optional<std::span<const std::byte>> FrameReader::next() {
@@ -61,9 +63,9 @@ std::optional<std::span<const std::byte>> FrameReader::next() {
 
   const FrameHeader header = read_header(unread);
   if ((header.payload_bytes & 0xffff) == tls_handshake) return fail(std::string{speaks_tls});
-  const auto sized = [&] { return "a frame of " + std::to_string(header.payload_bytes) + " bytes, "; };
+  const auto sized = [&] { return std::format("a frame of {} bytes, ", header.payload_bytes); };
   if (header.payload_bytes > frame_bytes_max_)
-    return fail(sized() + "where " + std::to_string(frame_bytes_max_) + " are admitted");
+    return fail(std::format("{}where {} are admitted", sized(), frame_bytes_max_));
   if (header.payload_bytes % 8 != 0) return fail(sized() + "no multiple of 8");
   if (unread.size() - limits::frame_header_bytes < header.payload_bytes) return std::nullopt;
 

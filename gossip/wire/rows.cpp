@@ -22,7 +22,7 @@ class Writer {
   }
   void origin(Origin origin) {
     for (unsigned bit = 0; bit < 64; bit += 8)
-      bytes_.push_back(static_cast<std::byte>(static_cast<std::uint64_t>(origin) >> bit));
+      bytes_.push_back(static_cast<std::byte>(std::to_underlying(origin) >> bit));
   }
   void stamp(Hlc hlc, std::uint64_t base) {
     if (hlc.is_zero()) return number(0);

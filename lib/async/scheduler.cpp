@@ -1,5 +1,6 @@
 #include "lib/async/scheduler.hpp"
 
+#include <format>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -88,9 +89,10 @@ void Scheduler::run_due() {
 void Scheduler::add(const std::shared_ptr<Job>& job, gossip::SteadyMs due) {
   if (is_stopping_) throw std::logic_error{"geolru: the cache is being destroyed, and starts no more calls"};
   if (agenda_.size() + polling_ >= jobs_max_) {
-    throw std::length_error{"geolru: " + std::to_string(jobs_max_) +
-                            " asynchronous calls are under way; wait for some of them, and check that every "
-                            "loader fulfils its promise"};
+    throw std::length_error{
+        std::format("geolru: {} asynchronous calls are under way; wait for some of them, and check that "
+                    "every loader fulfils its promise",
+                    jobs_max_)};
   }
   job->place_ = agenda_.emplace(due, job);
   job->state_ = Job::State::parked;

@@ -1,7 +1,9 @@
 // lib/atomic/cache_atomic.cpp – `touch`, confirmations and the atomic calls of a Cache; see geolru/cache.hpp.
 #include <algorithm>
+#include <format>
 #include <new>
 #include <stdexcept>
+#include <utility>
 
 #include <geolru/cache.hpp>
 
@@ -19,8 +21,8 @@ using Condition = crdt::Operation::Condition;
 
 crdt::Ms checked_ttl(const char* call, crdt::Ms ttl, const EntryPolicy& policy) {
   if (ttl > crdt::Ms::zero()) return policy.allowed(ttl);
-  throw std::invalid_argument{std::string{"geolru: the TTL of "} + call + " is " +
-                              std::to_string(ttl.count()) + " ms; make it positive, or erase the key"};
+  throw std::invalid_argument{
+      std::format("geolru: the TTL of {} is {} ms; make it positive, or erase the key", call, ttl.count())};
 }
 
 struct Touch {
@@ -32,8 +34,8 @@ struct Touch {
 Touch prepare_touch(Core& core, std::string_view key, crdt::Ms ttl, const TouchOptions& options) {
   ttl = checked_ttl("touch", ttl, core.policy);
   if (!is_share(options.slack)) {
-    throw std::invalid_argument{"geolru: TouchOptions::slack is " + std::to_string(options.slack) +
-                                "; set it to a share of the TTL, from 0 to 1"};
+    throw std::invalid_argument{std::format(
+        "geolru: TouchOptions::slack is {}; set it to a share of the TTL, from 0 to 1", options.slack)};
   }
   core.store.samples().note_write(key);
   return {.operation = {.key = key,
@@ -72,7 +74,7 @@ gossip::CallRequest modify_request(Core& core, std::string_view key, const Atomi
 
 gossip::CallRequest swap_request(Core& core, std::string_view key, const std::optional<FetchedEntry>& seen,
                                  const EntryChange& change, const AtomicOptions& options) {
-  static_assert(static_cast<int>(EntryChange::Kind::increment) == static_cast<int>(Action::increment));
+  static_assert(std::to_underlying(EntryChange::Kind::increment) == std::to_underlying(Action::increment));
   const crdt::Block* const entry = seen ? seen->block.get() : nullptr;
   if (seen && (entry == nullptr || !entry->has_key(key)))
     throw std::invalid_argument{"geolru: swap was given an entry that the cache did not return for this key"};
@@ -133,7 +135,7 @@ Swapped Cache::Impl::to_swapped(gossip::Decision decision) {
   Swapped swapped{.outcome = outcome_of(decision), .token = token_of(decision.stamp)};
   if (decision.outcome == crdt::Outcome::kept) swapped.outcome = Decided::Outcome::written;
   if (decision.outcome == crdt::Outcome::conflict && !decision.was_alone)
-    swapped.turn = static_cast<std::uint64_t>(decision.id);
+    swapped.turn = std::to_underlying(decision.id);
   try {
     swapped.entry = to_entry(std::move(decision.entry));
   } catch (const std::bad_alloc&) {

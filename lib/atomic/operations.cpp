@@ -1,6 +1,7 @@
 #include "lib/atomic/operations.hpp"
 
 #include <algorithm>
+#include <format>
 #include <stdexcept>
 #include <utility>
 
@@ -121,9 +122,10 @@ CountOperation::CountOperation(Core& core, std::string_view name, std::int64_t a
     : core_{core} {
   const crdt::StoreOptions& rules = core.store.options();
   if (window <= crdt::Ms::zero() || window > rules.max_ttl) {
-    throw std::invalid_argument{"geolru: the window of a count is " + std::to_string(window.count()) +
-                                " ms; make it positive and at most Options::max_ttl, which is " +
-                                std::to_string(rules.max_ttl.count()) + " ms"};
+    throw std::invalid_argument{
+        std::format("geolru: the window of a count is {} ms; make it positive and at most Options::max_ttl, "
+                    "which is {} ms",
+                    window.count(), rules.max_ttl.count())};
   }
   const crdt::Ms now = core.store.clock().now(core.port.wall()).time_since_epoch();
   const std::string window_name = std::to_string(window.count()) + ':' + std::to_string(now / window) + ':';

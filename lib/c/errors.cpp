@@ -2,6 +2,7 @@
 
 #include <cstdlib>
 #include <cstring>
+#include <format>
 #include <new>
 #include <string>
 #include <system_error>
@@ -62,8 +63,8 @@ geolru_status fail(const std::exception_ptr& error) noexcept {
 
 void throw_callback_error(geolru_status status) {
   if (*last_message != '\0') throw CallbackError{last_message};
-  throw CallbackError{"geolru: a callback returned the status " + std::to_string(status) +
-                      "; return geolru_fail(message) to give the cause"};
+  throw CallbackError{std::format(
+      "geolru: a callback returned the status {}; return geolru_fail(message) to give the cause", status)};
 }
 
 void refuse_null(const char* argument) {

@@ -12,12 +12,12 @@ namespace {
 
 using ListingReport = Report<geolru_listing, geolru_found>;
 
-static_assert(GEOLRU_EVENT_SET == static_cast<int>(Event::Kind::set));
-static_assert(GEOLRU_EVENT_ERASED == static_cast<int>(Event::Kind::erased));
-static_assert(GEOLRU_EVENT_EXPIRED == static_cast<int>(Event::Kind::expired));
-static_assert(GEOLRU_EVENT_EVICTED == static_cast<int>(Event::Kind::evicted));
-static_assert(GEOLRU_EVENT_CLEARED == static_cast<int>(Event::Kind::cleared));
-static_assert(GEOLRU_EVENT_OVERRUN == static_cast<int>(Event::Kind::overrun));
+static_assert(GEOLRU_EVENT_SET == std::to_underlying(Event::Kind::set));
+static_assert(GEOLRU_EVENT_ERASED == std::to_underlying(Event::Kind::erased));
+static_assert(GEOLRU_EVENT_EXPIRED == std::to_underlying(Event::Kind::expired));
+static_assert(GEOLRU_EVENT_EVICTED == std::to_underlying(Event::Kind::evicted));
+static_assert(GEOLRU_EVENT_CLEARED == std::to_underlying(Event::Kind::cleared));
+static_assert(GEOLRU_EVENT_OVERRUN == std::to_underlying(Event::Kind::overrun));
 
 void report_event(geolru_listener listener, void* context, const Event& event) {
   geolru_value value;

@@ -1,5 +1,6 @@
 // lib/c/options.cpp – the options of <geolru.h>, and opening and closing a cache.
 #include <chrono>
+#include <format>
 #include <memory>
 #include <string>
 #include <utility>
@@ -18,10 +19,10 @@ struct geolru_clock {
 namespace geolru::c_api {
 namespace {
 
-static_assert(GEOLRU_LOG_DEBUG == static_cast<int>(LogLevel::debug) &&
-              GEOLRU_LOG_INFO == static_cast<int>(LogLevel::info) &&
-              GEOLRU_LOG_WARNING == static_cast<int>(LogLevel::warning) &&
-              GEOLRU_LOG_ERROR == static_cast<int>(LogLevel::error));
+static_assert(GEOLRU_LOG_DEBUG == std::to_underlying(LogLevel::debug) &&
+              GEOLRU_LOG_INFO == std::to_underlying(LogLevel::info) &&
+              GEOLRU_LOG_WARNING == std::to_underlying(LogLevel::warning) &&
+              GEOLRU_LOG_ERROR == std::to_underlying(LogLevel::error));
 
 using OptionalDuration = std::optional<std::chrono::milliseconds>;
 
@@ -105,8 +106,8 @@ geolru_status geolru_entry_options_as_of(geolru_entry_options* options, int64_t 
   using std::chrono::milliseconds;
   return guarded([&] {
     if (unix_ms < 0 || unix_ms > std::chrono::floor<milliseconds>(Clock::duration::max()).count()) {
-      throw std::invalid_argument{"geolru: as_of is " + std::to_string(unix_ms) +
-                                  "; pass milliseconds since 1970, and no smaller unit"};
+      throw std::invalid_argument{
+          std::format("geolru: as_of is {}; pass milliseconds since 1970, and no smaller unit", unix_ms)};
     }
     required(options, "options").as_of = Clock::time_point{milliseconds{unix_ms}};
   });

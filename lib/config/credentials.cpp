@@ -1,6 +1,7 @@
 #include "lib/config/credentials.hpp"
 
 #include <array>
+#include <format>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -21,21 +22,23 @@ namespace limits = crdt::limits;
 
 void check_secret(const std::string& source, const std::string& secret) {
   if (secret.size() >= limits::secret_bytes_min && secret.size() <= limits::secret_bytes_max) return;
-  refuse(source + " holds one of " + std::to_string(secret.size()) + " bytes; use a secret of " +
-         std::to_string(limits::secret_bytes_min) + " to " + std::to_string(limits::secret_bytes_max) +
-         " bytes that nobody can guess, as `openssl rand -base64 32` prints");
+  refuse(
+      std::format("{} holds one of {} bytes; use a secret of {} to {} bytes that nobody can guess, as "
+                  "`openssl rand -base64 32` prints",
+                  source, secret.size(), limits::secret_bytes_min, limits::secret_bytes_max));
 }
 
 void check_secrets(const Options& options) {
   if (options.secrets.size() > limits::secrets_max) {
-    refuse("Options::secrets holds " + std::to_string(options.secrets.size()) + " secrets; keep at most " +
-           std::to_string(limits::secrets_max) + ", the one in use and those that it replaces");
+    refuse(std::format(
+        "Options::secrets holds {} secrets; keep at most {}, the one in use and those that it replaces",
+        options.secrets.size(), limits::secrets_max));
   }
   for (const std::string& secret : options.secrets) check_secret("Options::secrets", secret);
   if (options.secret_file.empty()) return;
   if (!options.secrets.empty())
     refuse("Options::secrets and Options::secret_file are both set; set one of them");
-  if (options.secret_file.find('\0') != std::string::npos)
+  if (options.secret_file.contains('\0'))
     refuse("Options::secret_file has a zero byte; set it to the path of a file with one secret a line");
 }
 
@@ -47,13 +50,13 @@ void check_files(const TlsFiles& tls) {
   const std::array<std::pair<const char*, const std::string*>, 3> paths{
       {{"certificate", &tls.certificate}, {"key", &tls.key}, {"ca", &tls.ca}}};
   for (const auto& [member, path] : paths) {
-    if (!path->empty() && path->find('\0') == std::string::npos) continue;
+    if (!path->empty() && !path->contains('\0')) continue;
     refuse(std::string{"Options::tls."} + member +
            " names no file; set certificate, key and ca, each to the path of a file in PEM");
   }
   if (tls.allow.size() > limits::allowed_names_max) {
-    refuse("Options::tls.allow holds " + std::to_string(tls.allow.size()) + " names; use at most " +
-           std::to_string(limits::allowed_names_max));
+    refuse(std::format("Options::tls.allow holds {} names; use at most {}", tls.allow.size(),
+                       limits::allowed_names_max));
   }
   for (const std::string& name : tls.allow) {
     if (name.empty())

@@ -28,7 +28,7 @@ std::string_view closest_option(const std::string& name, std::span<const std::st
   const bool is_short = name.size() < 6;
   std::vector<std::string_view> options = option_names();
   options.insert(options.end(), {"secret", "url"});
-  options.insert(options.end(), own_names.begin(), own_names.end());
+  options.append_range(own_names);
   for (int edits = 0; edits <= (is_short ? 1 : 2); ++edits) {
     for (const std::string_view option : options) {
       if (is_within(name, option, edits)) return option;

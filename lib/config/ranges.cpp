@@ -1,5 +1,6 @@
 #include "lib/config/ranges.hpp"
 
+#include <format>
 #include <stdexcept>
 #include <utility>
 
@@ -52,11 +53,12 @@ void check_entry_defaults(const Options& options) {
            "; set it to 0 or more, and at most Options::max_ttl, which is " + in_ms(options.max_ttl));
   }
   if (!is_share(options.verify_share))
-    refuse("Options::verify_share is " + std::to_string(options.verify_share) +
-           "; set it to a share from 0 to 1");
+    refuse(std::format("Options::verify_share is {}; set it to a share from 0 to 1", options.verify_share));
   if (!is_share(options.ttl_jitter)) {
-    refuse("Options::ttl_jitter is " + std::to_string(options.ttl_jitter) +
-           "; set it to a share from 0 to 1, such as 0.1 for TTLs that are up to 10 % shorter");
+    refuse(
+        std::format("Options::ttl_jitter is {}; set it to a share from 0 to 1, such as 0.1 for TTLs that are "
+                    "up to 10 % shorter",
+                    options.ttl_jitter));
   }
 }
 
@@ -72,12 +74,12 @@ void check_duration(const char* member, Ms duration, Ms max, const char* alterna
 
 void check_name(const char* member, std::string_view name) {
   if (const std::size_t at = find_control(name); at != std::string_view::npos) {
-    refuse(std::string{"Options::"} + member + " has a control character at byte " + std::to_string(at) +
-           "; use characters that can be shown");
+    refuse(std::format("Options::{} has a control character at byte {}; use characters that can be shown",
+                       member, at));
   }
   if (name.size() <= limits::name_bytes_max) return;
-  refuse(std::string{"Options::"} + member + " is " + std::to_string(name.size()) +
-         " bytes long; use at most " + std::to_string(limits::name_bytes_max));
+  refuse(std::format("Options::{} is {} bytes long; use at most {}", member, name.size(),
+                     limits::name_bytes_max));
 }
 
 gossip::HostPort check_address(const char* member, const std::string& address) {
@@ -92,9 +94,10 @@ gossip::HostPort check_address(const char* member, const std::string& address) {
 void check_capacity(const std::string& member, std::size_t bytes, const crdt::StoreOptions& store) {
   const std::size_t least = crdt::Store::capacity_min(store);
   if (bytes >= least) return;
-  refuse("Options::" + member + " is " + std::to_string(bytes) +
-         ", so nothing could be held; set it to the memory the cache may take up, at least " +
-         std::to_string(least) + ", which an empty one needs to hold one small entry");
+  refuse(
+      std::format("Options::{} is {}, so nothing could be held; set it to the memory the cache may take up, "
+                  "at least {}, which an empty one needs to hold one small entry",
+                  member, bytes, least));
 }
 
 bool is_replicated(const Options& options) { return !options.listen.empty() || !options.seeds.empty(); }

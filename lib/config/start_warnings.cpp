@@ -1,6 +1,7 @@
 #include "lib/config/start_warnings.hpp"
 
 #include <algorithm>
+#include <format>
 #include <fstream>
 
 #include "crdt/base/text.hpp"
@@ -30,7 +31,7 @@ bool looks_mistyped(std::string_view item) {
       slash > 2 && slash < item.size() && item[slash] == '/' && text::lower(item).starts_with("db");
   return item.size() > 2 &&
          (item.find_first_of(" *;\"'") < item.size() - 1 || (names_database && !item.starts_with("db")) ||
-          std::ranges::any_of(signs, [&](std::string_view sign) { return item.find(sign) != item.npos; }));
+          std::ranges::any_of(signs, [&](std::string_view sign) { return item.contains(sign); }));
 }
 
 }  // namespace
@@ -50,7 +51,7 @@ std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root) {
     for (std::string group = path;; group.resize(group.rfind('/'))) {
       std::ifstream file{mount + group + (is_version_2 ? "/memory.max" : "/memory.limit_in_bytes")};
       if (std::uint64_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
-      if (group.find('/') == std::string::npos) break;
+      if (!group.contains('/')) break;
     }
   }
   return lowest < unlimited_from ? std::optional{lowest} : std::nullopt;
@@ -73,12 +74,11 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
   }
   if (const std::uint64_t needed = memory_needed_for(capacity_bytes, options.reserve_bytes);
       memory_limit && needed > *memory_limit) {
-    lines.push_back("a cache with a capacity_bytes of " + capacity + " may need " +
-                    std::to_string((needed + bytes_per_mib - 1) / bytes_per_mib) +
-                    " MiB (1.2 times the capacity, plus reserve_bytes and 64 MiB), but the memory limit of "
-                    "this process's cgroup is " +
-                    std::to_string(*memory_limit / bytes_per_mib) +
-                    " MiB, so the kernel may kill the process; lower the capacity or raise the limit");
+    lines.push_back(
+        std::format("a cache with a capacity_bytes of {} may need {} MiB (1.2 times the capacity, plus "
+                    "reserve_bytes and 64 MiB), but the memory limit of this process's cgroup is {} MiB, so "
+                    "the kernel may kill the process; lower the capacity or raise the limit",
+                    capacity, (needed + bytes_per_mib - 1) / bytes_per_mib, *memory_limit / bytes_per_mib));
   }
   if (!options.zone.empty() && options.copies == 1 && !options.follow) {
     lines.emplace_back(

@@ -2,6 +2,7 @@
 // whole URL, because a mistaken one may hold a secret.
 #include <algorithm>
 #include <charconv>
+#include <format>
 #include <set>
 #include <stdexcept>
 
@@ -53,8 +54,8 @@ std::vector<std::string> seeds_of(std::string_view hosts) {
   for (std::size_t i = 0; i < seeds.size(); ++i) {
     seeds[i] = gossip::with_default_port(seeds[i]);
     if (!gossip::parse_host_port(seeds[i]))
-      refuse_url("has no address as host " + std::to_string(i + 1) +
-                 "; write geolru://host,host:port,[v6]/cluster?option=value");
+      refuse_url(std::format(
+          "has no address as host {}; write geolru://host,host:port,[v6]/cluster?option=value", i + 1));
   }
   return seeds;
 }
@@ -64,7 +65,7 @@ void apply_query(std::string_view query, Options& options, std::set<std::string>
   while (!query.empty()) {
     std::string_view item = take_until(query, '&');
     if (item.empty()) continue;
-    const bool has_value = item.find('=') != std::string_view::npos;
+    const bool has_value = item.contains('=');
     const std::string name = percent_decoded(take_until(item, '='));
     if (const std::string word = text::lower(name);
         word == "secret" || word == "secrets" || word == "password")

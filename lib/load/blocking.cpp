@@ -39,8 +39,7 @@ std::optional<Refreshes::Attempt> load_blocking(Core& core, const Miss& miss, co
   Sleeper sleeper{core.role().has_member()};
   const std::unique_ptr<KeyLoad> load = core.role().load(miss, options, sleeper, std::move(refresh));
   try {
-    await_turn_to_load(
-        core, *load, [&] { return load->shares() ? load.get() : nullptr; }, options, sleeper);
+    await_turn_to_load(core, *load, [&] { return load->shares() ? load.get() : nullptr; }, options, sleeper);
     if (load->leads()) {
       FlightLeader leading;
       leading.add(load->flight());
@@ -67,8 +66,7 @@ void load_many_blocking(Core& core, std::vector<Miss> misses, std::vector<DueHit
   for (;;) {
     bool is_loading = false;
     try {
-      await_turn_to_load(
-          core, batch, [&] { return batch.sharer(); }, options, sleeper);
+      await_turn_to_load(core, batch, [&] { return batch.sharer(); }, options, sleeper);
       if (batch.led().empty()) return;
       is_loading = true;
       FlightLeader leading;

@@ -5,6 +5,7 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <utility>
 
 #include "crdt/stamp.hpp"
 
@@ -16,7 +17,7 @@ class FetchRateLimiter {
   /// pass earlier.
   [[nodiscard]] bool may_ask(crdt::KeyHash hash, crdt::SteadyMs now) {
     constexpr std::uint64_t time_mask = 0xffffffff;
-    const auto bits = static_cast<std::uint64_t>(hash);
+    const auto bits = std::to_underlying(hash);
     const auto time = static_cast<std::uint64_t>(now.time_since_epoch().count()) & time_mask;
     std::atomic<std::uint64_t>& place = recent_[bits % recent_.size()];
     const std::uint64_t seen = place.load(std::memory_order_relaxed);

@@ -12,7 +12,7 @@ namespace geolru {
 class LoadCounts {
  public:
   /// Adds 1 to a member of LoadCounters.
-  void count(std::uint64_t LoadCounters::*counter) { ++std::atomic_ref{counters_.*counter}; }
+  void count(std::uint64_t LoadCounters::* counter) { ++std::atomic_ref{counters_.*counter}; }
   /// Turns a read that the store has counted as a hit into a miss.
   void revoke_hit() { ++revoked_hits_; }
 

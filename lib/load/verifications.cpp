@@ -73,7 +73,7 @@ bool Verifications::is_drawn(double share) {
   std::atomic<std::uint64_t>& count = draws_[thread % draws_.size()].count;
   const std::uint64_t number = count.load(std::memory_order_relaxed);
   count.store(number + 1, std::memory_order_relaxed);
-  const std::uint64_t bits = crdt::mix(number + static_cast<std::uint64_t>(store_.self()));
+  const std::uint64_t bits = crdt::mix(number + std::to_underlying(store_.self()));
   return static_cast<double>(bits >> 32) * 0x1p-32 < share;
 }
 

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "crdt/base/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
@@ -62,9 +63,7 @@ class Verifications {
     std::atomic<std::uint64_t> count{0};
   };
 
-  [[nodiscard]] Set& set_of(crdt::KeyHash hash) {
-    return sets_[static_cast<std::uint64_t>(hash) % sets_.size()];
-  }
+  [[nodiscard]] Set& set_of(crdt::KeyHash hash) { return sets_[std::to_underlying(hash) % sets_.size()]; }
   [[nodiscard]] Suspect* find(crdt::KeyHash hash);
   [[nodiscard]] bool is_ripe(const Suspect& suspect, crdt::WallMs now) const;
   [[nodiscard]] bool is_drawn(double share);

@@ -1,6 +1,7 @@
 // lib/observe/cache_observe.cpp – the calls of a Cache that list entries and report their changes; see
 // geolru/cache.hpp.
 #include <stdexcept>
+#include <utility>
 
 #include <geolru/cache.hpp>
 
@@ -50,6 +51,7 @@ std::vector<Found> Cache::scan_peers(PeerCursor& cursor, std::size_t count, std:
   if (count == 0) throw std::invalid_argument{"geolru: the count of a scan is 0; make it positive"};
   if (cursor.done()) return {};
   std::vector<gossip::PeerPosition> peers;
+  peers.reserve(cursor.members_.size());
   for (const PeerCursor::Progress& each : cursor.members_)
     peers.push_back({crdt::Origin{each.origin}, each.name, each.position});
   if (!cursor.has_begun_) peers = cache.ask_engine(&all_peers);
@@ -66,7 +68,7 @@ std::vector<Found> Cache::scan_peers(PeerCursor& cursor, std::size_t count, std:
   advanced.has_begun_ = true;
   advanced.left_out_ = cursor.left_out_ + pages->left_out;
   for (gossip::PeerPosition& each : pages->next)
-    advanced.members_.push_back({static_cast<std::uint64_t>(each.peer), std::move(each.name), each.position});
+    advanced.members_.push_back({std::to_underlying(each.peer), std::move(each.name), each.position});
   cursor = std::move(advanced);
   return found;
 }

@@ -137,8 +137,7 @@ void sample_kinds(Samples& out, const std::vector<KindReads>& kinds) {
 }  // namespace
 
 void for_each_sample(const Cache& cache, const std::function<void(const Sample&)>& visit) {
-  for_each_metric(
-      cache, [](const Sample&) {}, visit);
+  for_each_metric(cache, [](const Sample&) {}, visit);
 }
 
 void for_each_metric(const Cache& cache, const SampleVisitor& on_metric, const SampleVisitor& on_sample) {

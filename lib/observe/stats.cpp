@@ -1,5 +1,6 @@
 // lib/observe/stats.cpp – statistics, members and staleness of a Cache; see geolru/cache.hpp.
 #include <algorithm>
+#include <utility>
 
 #include <geolru/cache.hpp>
 
@@ -9,10 +10,11 @@
 namespace geolru {
 namespace {
 
-static_assert(static_cast<int>(MemberState::alive) == static_cast<int>(gossip::Liveness::alive));
-static_assert(static_cast<int>(MemberState::suspect) == static_cast<int>(gossip::Liveness::suspect));
-static_assert(static_cast<int>(MemberState::unreachable) == static_cast<int>(gossip::Liveness::unreachable));
-static_assert(static_cast<int>(MemberState::left) == static_cast<int>(gossip::Liveness::left));
+static_assert(std::to_underlying(MemberState::alive) == std::to_underlying(gossip::Liveness::alive));
+static_assert(std::to_underlying(MemberState::suspect) == std::to_underlying(gossip::Liveness::suspect));
+static_assert(std::to_underlying(MemberState::unreachable) ==
+              std::to_underlying(gossip::Liveness::unreachable));
+static_assert(std::to_underlying(MemberState::left) == std::to_underlying(gossip::Liveness::left));
 
 Member to_member(gossip::MemberView&& view) {
   const auto state = static_cast<MemberState>(view.liveness);
@@ -54,7 +56,7 @@ void add(Stats& stats, const crdt::StoreStats& store, crdt::WallMs now) {
 
 std::string to_hexadecimal(crdt::Origin origin) {
   std::string digits;
-  crdt::append_hexadecimal(digits, static_cast<std::uint64_t>(origin));
+  crdt::append_hexadecimal(digits, std::to_underlying(origin));
   return digits;
 }
 

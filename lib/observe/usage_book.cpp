@@ -78,8 +78,7 @@ void UsageBook::count(const Sample& sample) {
   const auto hash = static_cast<std::uint64_t>(sample.hash ? *sample.hash : store_.hash(name));
   const gossip::NamedKind named = gossip::named_kind_of_key(name);
   Tally& key = tally_of(keys_, hash, keys_kept);
-  Tally& kind =
-      tally_of(kinds_, sample.hash ? sample.kind : static_cast<std::uint64_t>(named.kind), kinds_kept);
+  Tally& kind = tally_of(kinds_, sample.hash ? sample.kind : std::to_underlying(named.kind), kinds_kept);
   if (key.name.empty()) key.name = name;
   if (kind.name.empty()) kind.name = named.name;
   key.current[sample.type] += sample.calls;

@@ -9,19 +9,19 @@
 namespace geolru {
 namespace {
 
-static_assert(static_cast<int>(Event::Kind::set) == static_cast<int>(crdt::Change::Kind::set));
-static_assert(static_cast<int>(Event::Kind::erased) == static_cast<int>(crdt::Change::Kind::erased));
-static_assert(static_cast<int>(Event::Kind::expired) == static_cast<int>(crdt::Change::Kind::expired));
-static_assert(static_cast<int>(Event::Kind::evicted) == static_cast<int>(crdt::Change::Kind::evicted));
-static_assert(static_cast<int>(Event::Kind::cleared) == static_cast<int>(crdt::Change::Kind::cleared));
-static_assert(static_cast<int>(Event::Kind::overrun) == static_cast<int>(crdt::Change::Kind::many));
+static_assert(std::to_underlying(Event::Kind::set) == std::to_underlying(crdt::Change::Kind::set));
+static_assert(std::to_underlying(Event::Kind::erased) == std::to_underlying(crdt::Change::Kind::erased));
+static_assert(std::to_underlying(Event::Kind::expired) == std::to_underlying(crdt::Change::Kind::expired));
+static_assert(std::to_underlying(Event::Kind::evicted) == std::to_underlying(crdt::Change::Kind::evicted));
+static_assert(std::to_underlying(Event::Kind::cleared) == std::to_underlying(crdt::Change::Kind::cleared));
+static_assert(std::to_underlying(Event::Kind::overrun) == std::to_underlying(crdt::Change::Kind::many));
 
 Event event_of(const crdt::Change& change) {
   Event event{.kind = static_cast<Event::Kind>(change.kind),
               .key = std::string{change.key.value_or("")},
               .local = change.is_local,
               .has_key = change.key.has_value(),
-              .key_hash = static_cast<std::uint64_t>(change.hash)};
+              .key_hash = std::to_underlying(change.hash)};
   if (change.value != nullptr && !change.value->is_hash())
     event.value.emplace(*change.value, change.value->value());
   return event;

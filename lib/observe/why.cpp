@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <format>
+#include <utility>
 
 #include <geolru/cache.hpp>
 
@@ -50,14 +52,14 @@ Why::State to_state(const crdt::Explanation& explanation) {
   return Why::State::doubtful;
 }
 
-static_assert(static_cast<int>(Why::Came::written) == static_cast<int>(crdt::Provenance::written));
-static_assert(static_cast<int>(Why::Came::loaded) == static_cast<int>(crdt::Provenance::loaded));
-static_assert(static_cast<int>(Why::Came::streamed) == static_cast<int>(crdt::Provenance::streamed));
-static_assert(static_cast<int>(Why::Came::relayed) == static_cast<int>(crdt::Provenance::relayed));
-static_assert(static_cast<int>(Why::Came::caught_up) == static_cast<int>(crdt::Provenance::caught_up));
-static_assert(static_cast<int>(Why::Came::resynced) == static_cast<int>(crdt::Provenance::resynced));
-static_assert(static_cast<int>(Why::Came::fetched) == static_cast<int>(crdt::Provenance::fetched));
-static_assert(static_cast<int>(Why::Came::restored) == static_cast<int>(crdt::Provenance::restored));
+static_assert(std::to_underlying(Why::Came::written) == std::to_underlying(crdt::Provenance::written));
+static_assert(std::to_underlying(Why::Came::loaded) == std::to_underlying(crdt::Provenance::loaded));
+static_assert(std::to_underlying(Why::Came::streamed) == std::to_underlying(crdt::Provenance::streamed));
+static_assert(std::to_underlying(Why::Came::relayed) == std::to_underlying(crdt::Provenance::relayed));
+static_assert(std::to_underlying(Why::Came::caught_up) == std::to_underlying(crdt::Provenance::caught_up));
+static_assert(std::to_underlying(Why::Came::resynced) == std::to_underlying(crdt::Provenance::resynced));
+static_assert(std::to_underlying(Why::Came::fetched) == std::to_underlying(crdt::Provenance::fetched));
+static_assert(std::to_underlying(Why::Came::restored) == std::to_underlying(crdt::Provenance::restored));
 
 SystemTime to_time(crdt::WallMs wall) { return SystemTime{wall.time_since_epoch()}; }
 
@@ -119,8 +121,8 @@ std::string to_string(const Why& why) {
     text += why.state == Why::State::cleared ? ": the clear was written by " : ": written by ";
     text += why.writer.empty() ? "the life " + why.origin : why.writer;
     if (!why.region.empty()) text += " (" + why.region + ")";
-    text += " " + std::to_string(age.count()) + " ms ago, " + ways[static_cast<std::size_t>(why.came)];
-    if (why.came > Why::Came::loaded) text += " after " + std::to_string(why.came_after.count()) + " ms";
+    text += std::format(" {} ms ago, {}", age.count(), ways[static_cast<std::size_t>(why.came)]);
+    if (why.came > Why::Came::loaded) text += std::format(" after {} ms", why.came_after.count());
   }
   if (!why.refused_from.empty()) text += "; a later write that " + why.refused_from + " sent was refused";
   return text;

@@ -156,9 +156,8 @@ TEST_CASE("memory: a call of the engine for which there is none throws, and noth
     return store.end_scan(store.begin_scan({}), cursor);
   });
   fail_each_allocation(store, [&] { return store.origins_held(); });
-  fail_each_allocation(store, [&] {
-    store.adopt_gc_horizons({{east, hlc(1)}, {Origin{2}, hlc(2)}, {Origin{3}, hlc(3)}});
-  });
+  fail_each_allocation(
+      store, [&] { store.adopt_gc_horizons({{east, hlc(1)}, {Origin{2}, hlc(2)}, {Origin{3}, hlc(3)}}); });
   fail_each_allocation(store, [&] { return store.gc_horizons(); });
   fail_each_allocation(store, [&] { return cursor_now(store); });
   fail_each_allocation(store, [&] { return store.visited(store.begin_scan({}, {.heads = {1}})); });

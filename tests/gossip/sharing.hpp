@@ -50,7 +50,7 @@ struct Region {
     wires.act(node, [](Engine& engine, Now at) { engine.wake(at); });
     wires.end_claim(node, key, LoadResult::of(value));
   }
-  std::uint64_t sum(std::uint64_t EngineStats::*counter) {
+  std::uint64_t sum(std::uint64_t EngineStats::* counter) {
     std::uint64_t all = 0;
     for (const Wires::Node* node : nodes) all += node->stats().*counter;
     return all;

@@ -107,7 +107,7 @@ class Neighbours {
 
   Cache& operator[](std::size_t index) { return *nodes_[index]; }
   void destroy(std::size_t index) { nodes_[index].reset(); }
-  std::uint64_t total(std::uint64_t Counters::*counter) {
+  std::uint64_t total(std::uint64_t Counters::* counter) {
     std::uint64_t sum = 0;
     for (auto& node : nodes_) sum += node->stats().*counter;
     return sum;

@@ -57,12 +57,10 @@ TEST_CASE("atomic: add, increment and modify take a bare TTL", "[atomic]") {
   TypedCache<int> typed{cache};
   CHECK(cache.add("a", "x", 90s));
   CHECK(cache.increment("b", 1, 1.5min));
-  CHECK(cache.modify(
-      "c", [](std::optional<std::string_view>) { return "x"; }, 90s));
+  CHECK(cache.modify("c", [](std::optional<std::string_view>) { return "x"; }, 90s));
   CHECK(typed.add("d", 1, 90s));
   CHECK(typed.increment("e", 1, 90s));
-  CHECK(typed.modify(
-      "f", [](std::optional<int>) { return 1; }, 90s));
+  CHECK(typed.modify("f", [](std::optional<int>) { return 1; }, 90s));
   for (const char* key : {"a", "b", "c", "d", "e", "f"}) {
     CHECK(cache.ttl(key) > 61s);
     CHECK(cache.ttl(key) <= 90s);
@@ -117,7 +115,7 @@ TEST_CASE("atomic: more asynchronous calls than the engine takes at once all end
   constexpr int increments = 5'000, modifications = 200;
   std::atomic<std::int64_t> sum = 0, ended = 0;
   const auto note = [&](const Decided& decided) {
-    sum += decided.value ? std::atoi(std::string{decided.value->view()}.c_str()) : 0;
+    sum += decided.value ? std::stoi(decided.value->str()) : 0;
     ended += decided ? 1 : 0;
   };
   for (int i = 0; i < increments; ++i) nodes[i].increment_async("n", 1, note);

@@ -27,9 +27,8 @@ bool replicates(Cache& cache) { return cache.wait(cache.set("probe", "v"), {.nei
 
 std::map<crdt::KeyHash, std::pair<crdt::Stamp, bool>> slots_of(Cache& cache) {
   std::map<crdt::KeyHash, std::pair<crdt::Stamp, bool>> slots;
-  Inspector::store(cache).for_each([&](const crdt::Outgoing& held) {
-    slots[held.meta.hash] = {held.meta.stamp, bool{held.block}};
-  });
+  Inspector::store(cache).for_each(
+      [&](const crdt::Outgoing& held) { slots[held.meta.hash] = {held.meta.stamp, bool{held.block}}; });
   return slots;
 }
 
@@ -68,9 +67,7 @@ std::vector<Call> all_calls() {
       {"get", [](Cache& cache, Keys keys) { (void)cache.get(keys[0]); }},
       {"get a hit", [](Cache& cache, Keys) { (void)cache.get("held"); }},
       {"get_many with a hit",
-       [](Cache& cache, Keys keys) {
-         (void)cache.get_many(std::array{std::string_view{"held"}, keys[0]});
-       }},
+       [](Cache& cache, Keys keys) { (void)cache.get_many(std::array{std::string_view{"held"}, keys[0]}); }},
       {"get_many", [](Cache& cache, Keys keys) { (void)cache.get_many(keys); }},
       {"get_or_load", [](Cache& cache, Keys keys) { cache.get_or_load(keys[0], load_one); }},
       {"get_or_load_many", [](Cache& cache, Keys keys) { cache.get_or_load_many(keys, load_all); }, false},

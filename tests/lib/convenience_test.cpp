@@ -51,8 +51,7 @@ TEST_CASE("convenience: a duration is a TTL, and braces still mean options", "[l
     CHECK(ttl_after(cache.set("k", "v", {})) == 24h);
     CHECK_THROWS_AS(cache.set("k", "v", 0s), std::invalid_argument);
     CHECK_THROWS_AS(cache.set("k", "v", std::chrono::hours::min()), std::invalid_argument);
-    cache.get_or_load(
-        "loaded", [] { return "v"; }, 5min);
+    cache.get_or_load("loaded", [] { return "v"; }, 5min);
     CHECK(cache.ttl("loaded") == 5min);
   });
 }
@@ -98,6 +97,7 @@ TEST_CASE("convenience: double braces are still a span, and not one key between 
 TEST_CASE("convenience: a loader may take a string, or nothing", "[lib]") {
   on_both([](auto& cache) {
     const std::string key(40, 'k');
+    // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): the cache must keep that temporary alive.
     CHECK(cache.get_or_load(key, [](const std::string& wanted) -> const std::string& { return wanted; }) ==
           key);
     CHECK(cache.get_or_load("b", [] { return std::optional<std::string>{"2"}; }) == "2");

@@ -72,15 +72,9 @@ TEST_CASE("follower: it keeps what it reads, and every confirmed write reaches t
   for (Cache* writer : {&fleet.one, &fleet.two, &*fleet.member}) {
     const std::vector<std::pair<std::function<void()>, std::string>> writes{
         {[&] { writer->set("k", "2"); }, "2"},
-        {[&] {
-           writer->set_many({{"k", "3"}, {"l", "4"}});
-         },
-         "3"},
+        {[&] { writer->set_many({{"k", "3"}, {"l", "4"}}); }, "3"},
         {[&] { writer->erase("k"); }, "-"},
-        {[&] {
-           writer->erase_many({"l", "k"});
-         },
-         "-"},
+        {[&] { writer->erase_many({"l", "k"}); }, "-"},
         {[&] { writer->erase_tag("t"); }, "-"},
         {[&] { writer->clear(); }, "-"},
         {[&] { CHECK(text_of_read(writer->take("k").value) == "1"); }, "-"},

@@ -76,10 +76,7 @@ TEST_CASE("load many: what belongs to the loader stays as it is", "[lib]") {
   std::vector<std::pair<std::string, std::string>> table{{"a", std::string(100, 'a')}};
   const Keys keys{"a"};
   for (int i = 0; i < 2; ++i) {
-    CHECK(cache
-              .get_or_load_many(
-                  keys, [&](auto) -> auto& { return table; })[0]
-              ->size() == 100);
+    CHECK(cache.get_or_load_many(keys, [&](auto) -> auto& { return table; })[0]->size() == 100);
     cache.erase("a");
   }
 }
@@ -168,15 +165,9 @@ TEST_CASE("load many: nothing of a loader call is stored that returns too much",
   Cache cache;
   const Keys keys{"a", "b"};
   const std::string too_long(crdt::limits::value_bytes_max + 1, 'v');
-  CHECK_THROWS_AS(cache.get_or_load_many(keys,
-                                         [&](auto) {
-                                           return Rows{{"a", "a"}, {"b", too_long}};
-                                         }),
+  CHECK_THROWS_AS(cache.get_or_load_many(keys, [&](auto) { return Rows{{"a", "a"}, {"b", too_long}}; }),
                   std::length_error);
-  CHECK_THROWS_AS(cache.get_or_load_many(keys,
-                                         [](auto) {
-                                           return Rows{{"a", "a"}, {"c", "c"}};
-                                         }),
+  CHECK_THROWS_AS(cache.get_or_load_many(keys, [](auto) { return Rows{{"a", "a"}, {"c", "c"}}; }),
                   std::logic_error);
   CHECK_FALSE(cache.contains("a"));
   CHECK(cache.stats().loads_failed == 4);

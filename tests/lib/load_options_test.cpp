@@ -147,9 +147,7 @@ TEST_CASE("empty: a loader's nullopt is remembered until empty_ttl is over, or a
   CHECK_FALSE(cache.get_or_load("k", returning("found")));
   CHECK_FALSE(cache
                   .get_or_load_many(std::array<std::string_view, 1>{"k"},
-                                    [](KeySpan) {
-                                      return Table{{"k", "found"}};
-                                    })
+                                    [](KeySpan) { return Table{{"k", "found"}}; })
                   .at(0));
   cache.get_or_load_async("k", promises.loader(), results.callback());
   CHECK(results.now() == Lines{"nothing"});
@@ -205,8 +203,7 @@ TEST_CASE("loaded: a loader's options replace those of the call, and its tags ar
   const Loaded row{"v", {.ttl = 5s, .tags = {"of the row"}}};
   const SetOptions call{.ttl = 1h, .tags = {"of the call"}};
   SECTION("get_or_load") {
-    cache.get_or_load(
-        "k", [&](std::string_view) { return std::optional{row}; }, call);
+    cache.get_or_load("k", [&](std::string_view) { return std::optional{row}; }, call);
   }
   SECTION("get_or_load_many") {
     const auto loader = [&](KeySpan) { return std::map<std::string, Loaded>{{"k", row}}; };

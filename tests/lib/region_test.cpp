@@ -60,7 +60,7 @@ class Region {
 /// No owner counts as late or silent, and no lease ends, while a busy machine holds a loop up.
 Options patient() { return {.fetch_timeout = patient_timeout, .load_wait = 20s}; }
 
-std::uint64_t total(Region& region, std::uint64_t Counters::*counter) {
+std::uint64_t total(Region& region, std::uint64_t Counters::* counter) {
   std::uint64_t sum = 0;
   for (auto& node : region.nodes()) sum += node->stats().*counter;
   return sum;

@@ -46,22 +46,14 @@ inline Calls awaited_calls() {
   };
   return {
       awaited("get", [](Cell& c) { return co_get(c.cache, c.key); }),
-      awaited("get_many",
-              [](Cell& c) {
-                return co_get_many(c.cache, Keys{c.key, "other", c.key});
-              }),
+      awaited("get_many", [](Cell& c) { return co_get_many(c.cache, Keys{c.key, "other", c.key}); }),
       awaited("contains", [](Cell& c) { return co_contains(c.cache, c.key); }),
       awaited("ttl", [](Cell& c) { return co_ttl(c.cache, c.key); }),
       awaited("get_or_load_many of a value", load_many(returning("new"))),
       awaited("get_or_load_many of nothing", load_many(no_row)),
       awaited("set_many",
-              [](Cell& c) {
-                return co_set_many(c.cache, Entries{{c.key, "first"}, {c.key, "new"}});
-              }),
-      awaited("erase_many",
-              [](Cell& c) {
-                return co_erase_many(c.cache, Keys{"other", c.key});
-              }),
+              [](Cell& c) { return co_set_many(c.cache, Entries{{c.key, "first"}, {c.key, "new"}}); }),
+      awaited("erase_many", [](Cell& c) { return co_erase_many(c.cache, Keys{"other", c.key}); }),
       awaited("erase_tag", [](Cell& c) { return co_erase_tag(c.cache, c.tag); }),
       awaited("touch to lengthen", [](Cell& c) { return co_touch(c.cache, c.key, touch_ttl); }),
       awaited("touch within the slack", [](Cell& c) { return co_touch(c.cache, c.key, state_ttl); }),

@@ -191,10 +191,7 @@ inline void add_reads(Calls& calls) {
   calls.insert(
       calls.end(),
       {blocking("get", [](Cell& c) { return c.cache.get(c.key); }),
-       blocking("get_many",
-                [](Cell& c) {
-                  return c.cache.get_many({c.key, "other", c.key});
-                }),
+       blocking("get_many", [](Cell& c) { return c.cache.get_many({c.key, "other", c.key}); }),
        {"read",
         [](Cell& c) {
           std::string seen;
@@ -202,19 +199,14 @@ inline void add_reads(Calls& calls) {
           return text(is_found) + " " + seen;
         }},
        blocking("fetch", [](Cell& c) { return c.cache.fetch(c.key); }),
-       blocking("fetch_many",
-                [](Cell& c) {
-                  return c.cache.fetch_many({c.key, "other", c.key});
-                }),
+       blocking("fetch_many", [](Cell& c) { return c.cache.fetch_many({c.key, "other", c.key}); }),
        blocking("fetch_entry", [](Cell& c) { return c.cache.fetch_entry(c.key); }),
        blocking("fetch_checked", [](Cell& c) { return c.cache.fetch_checked(c.key, 30s); }),
        async("fetch_checked_async",
              [](Cell& c, const Done& done) { c.cache.fetch_checked_async(c.key, 30s, done); }),
        async("fetch_async", [](Cell& c, const Done& done) { c.cache.fetch_async(c.key, done); }),
        async("fetch_many_async",
-             [](Cell& c, const Done& done) {
-               c.cache.fetch_many_async({c.key, "other"}, done);
-             }),
+             [](Cell& c, const Done& done) { c.cache.fetch_many_async({c.key, "other"}, done); }),
        async("fetch_entries_async",
              [](Cell& c, const Done& done) {
                c.cache.fetch_entries_async(std::vector<EntryRequest>{{.key = c.key}}, done);
@@ -325,16 +317,10 @@ inline void add_writes(Calls& calls) {
        blocking("set with a tag",
                 [](Cell& c) { return c.cache.set(c.key, "new", {.ttl = call_ttl, .tags = {c.call_tag}}); }),
        blocking("set of a hash", [](Cell& c) { return c.cache.set(c.key, "new", {.is_hash = true}); }),
-       blocking("set_many",
-                [](Cell& c) {
-                  return c.cache.set_many({{c.key, "first"}, {c.key, "new"}});
-                }),
+       blocking("set_many", [](Cell& c) { return c.cache.set_many({{c.key, "first"}, {c.key, "new"}}); }),
        async("set_async", [](Cell& c, const Done& done) { c.cache.set_async(c.key, "new", done); }),
        blocking("erase", [](Cell& c) { return c.cache.erase(c.key); }),
-       blocking("erase_many",
-                [](Cell& c) {
-                  return c.cache.erase_many({"other", c.key});
-                }),
+       blocking("erase_many", [](Cell& c) { return c.cache.erase_many({"other", c.key}); }),
        async("erase_async", [](Cell& c, const Done& done) { c.cache.erase_async(c.key, done); }),
        blocking("erase_tag", [](Cell& c) { return c.cache.erase_tag(c.tag); }),
        blocking("touch to lengthen", touch(touch_ttl)), blocking("touch to shorten", touch(1h)),

@@ -306,10 +306,7 @@ TEST_CASE("roles: a follower's reads have the local result when the members are 
   using Read = std::function<bool(Cache&, const std::string&)>;
   const std::map<std::string, Read> reads{
       {"get", [](Cache& cache, auto& key) { return cache.get(key) == "row " + key; }},
-      {"get_many",
-       [](Cache& cache, auto& key) {
-         return cache.get_many({key, "none"})[0] == "row " + key;
-       }},
+      {"get_many", [](Cache& cache, auto& key) { return cache.get_many({key, "none"})[0] == "row " + key; }},
       {"read", [](Cache& cache, auto& key) { return cache.read(key, [](std::string_view) {}); }},
       {"contains", [](Cache& cache, auto& key) { return cache.contains(key); }},
       {"ttl", [](Cache& cache, auto& key) { return cache.ttl(key).value_or(0s) > 50min; }}};

@@ -191,8 +191,7 @@ TEST_CASE("snapshot_dir: what no cache wrote survives the start and the close", 
   if (kind == "directory") fs::create_directory(path);
   if (kind == "link") fs::create_symlink("nowhere", path);
   if (kind == "pipe") REQUIRE(::mkfifo(path.c_str(), 0600) == 0);
-  struct stat before {
-  }, after{};
+  struct stat before{}, after{};
   REQUIRE(::lstat(path.c_str(), &before) == 0);
   const fs::perms permissions = fs::status(disk.dir()).permissions();
   {

@@ -2,6 +2,7 @@
 #include "lib/config/start_warnings.hpp"
 
 #include <atomic>
+#include <filesystem>
 #include <fstream>
 #include <map>
 

@@ -18,8 +18,7 @@ struct Verified {
   }
 
   std::string read(const std::string& key = "key", SetOptions options = {}) {
-    const auto value = cache.get_or_load(
-        key, [&] { return row; }, std::move(options));
+    const auto value = cache.get_or_load(key, [&] { return row; }, std::move(options));
     return value ? std::string{value->view()} : "(none)";
   }
   std::string logged() {

@@ -81,9 +81,8 @@ Ref begin_pending(std::size_t bytes, Start start) {
 }
 
 DecidedCallback finish_decided(SharedPending pending) {
-  return [to = std::move(pending)](Decided decided) {
-    to->finish({decided.outcome, std::move(decided.value)});
-  };
+  return
+      [to = std::move(pending)](Decided decided) { to->finish({decided.outcome, std::move(decided.value)}); };
 }
 
 std::int64_t amount_of(PyObject* object) { return checked(PyLong_AsLongLong(object)); }

@@ -87,7 +87,7 @@ struct Box {
   }
 };
 
-using FastCall = PyObject* (*)(PyObject* self, PyObject* const* items, Py_ssize_t count);
+using FastCall = PyObject* (*)(PyObject * self, PyObject* const* items, Py_ssize_t count);
 
 /// The C API stores all kinds of functions as one type, and tells them apart by flags.
 template <typename Function>

@@ -25,9 +25,8 @@ Ref wait_in_slices(Ms timeout, Wait wait) {
   for (;;) {
     const Steady::time_point began = Steady::now();
     const Ms slice = std::clamp(std::chrono::ceil<Ms>(deadline - began), Ms::zero(), signal_interval);
-    const auto [succeeded, ended] = without_gil([&] {
-      return std::pair<bool, Steady::time_point>{wait(slice), Steady::now()};
-    });
+    const auto [succeeded, ended] =
+        without_gil([&] { return std::pair<bool, Steady::time_point>{wait(slice), Steady::now()}; });
     // The library returns early when waiting is futile, as in a closed cache, so the loop also stops after a
     // wait of less than half of `slice`. A wait may end slightly early just because of rounding.
     if (succeeded || ended >= deadline || ended < began + slice / 2) return to_python(succeeded);
@@ -176,7 +175,7 @@ void define_node(PyObject* module) {
       entry<node_retire>("retire"),
   };
   for (const Methods& group : {callback_methods(), atomic_methods(), report_methods()})
-    methods.insert(methods.end(), group.begin(), group.end());
+    methods.append_range(group);
   Box<Node>::define(module, "geolru._core.Node", std::move(methods));
 }
 

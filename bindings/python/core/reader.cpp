@@ -225,7 +225,7 @@ PyObject* reader_set(PyObject* self, PyObject* const* items, Py_ssize_t count) {
 }
 
 /// Returns a member of the reader, after opening this process's node if necessary.
-template <PyObject* Reader::*member, bool is_read = false>
+template <PyObject* Reader::* member, bool is_read = false>
 PyObject* reader_opened(PyObject* self, PyObject*) {
   return guarded([&] { return Ref::share(opened(self, is_read).*member); });
 }

@@ -12,9 +12,8 @@ namespace {
 
 struct SharedCluster {
   SharedCluster(const std::vector<std::string>& regions, const Options& options)
-      : confirms_writes{options.confirm_writes}, cluster{without_gil([&] {
-          return std::make_shared<TestCluster>(regions, options);
-        })} {}
+      : confirms_writes{options.confirm_writes},
+        cluster{without_gil([&] { return std::make_shared<TestCluster>(regions, options); })} {}
   ~SharedCluster() {
     without_gil([this] { cluster.reset(); });
   }

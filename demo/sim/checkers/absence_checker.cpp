@@ -1,6 +1,7 @@
 #include "demo/sim/checkers/absence_checker.hpp"
 
 #include <algorithm>
+#include <format>
 
 namespace geolru::sim {
 
@@ -26,9 +27,8 @@ void AbsenceChecker::check_unknown(NodeId node, KeyHash hash) {
     return write.version() >= covered->version() && has_ended(write, now);
   };
   if (history.newest(hash, ends_key) != nullptr || history.any_lost(hash, ends_key)) return;
-  checker_.fail(
-      "Absent", node,
-      "it calls " + covered->key + " absent, although #" + std::to_string(covered->id) + " is live");
+  checker_.fail("Absent", node,
+                std::format("it calls {} absent, although #{} is live", covered->key, covered->id));
 }
 
 bool AbsenceChecker::has_ended(const Write& write, WallMs now) const {

@@ -1,6 +1,7 @@
 #include "demo/sim/checkers/bystanders.hpp"
 
 #include <algorithm>
+#include <format>
 
 #include "demo/sim/world/messages.hpp"
 
@@ -10,8 +11,8 @@ namespace {
 constexpr Us bystanders_looked_at_every = 200ms;
 
 std::string bystander_name(const Write& set) {
-  return "key " + set.key + ", whose set #" + std::to_string(set.id) + " at " +
-         std::to_string(set.made_at.count() / 1'000) + " ms was confirmed,";
+  return std::format("key {}, whose set #{} at {} ms was confirmed,", set.key, set.id,
+                     set.made_at.count() / 1'000);
 }
 
 /// Returns the hashes whose records can end a set: its key, its tags and the clear.
@@ -141,8 +142,8 @@ Bystanders::Fate Bystanders::fate_by(const Write& record, const Write& set) cons
   if (fate != fates) return fate;
   const char* kind = record.is_clear() ? "a clear" : record.deleted ? "an erase" : "an older set";
   checker_.fail("Bystander: a follower's repetition has destroyed a key", record.made_by,
-                bystander_name(set) + " is lost to " + kind + " of " +
-                    world_.name(followers_.forwarded()->follower) + ", #" + std::to_string(record.id));
+                std::format("{} is lost to {} of {}, #{}", bystander_name(set), kind,
+                            world_.name(followers_.forwarded()->follower), record.id));
 }
 
 /// Returns the fate of the set if `call` explains the record that has beaten it.

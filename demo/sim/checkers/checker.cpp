@@ -2,7 +2,8 @@
 #include "demo/sim/checkers/checker.hpp"
 
 #include <algorithm>
-#include <cstdio>
+#include <format>
+#include <utility>
 
 #include "demo/sim/world/messages.hpp"
 
@@ -27,11 +28,7 @@ constexpr std::size_t frame_most =
 /// With each of the other nodes.
 constexpr std::uint64_t catch_ups_per_second_max = 40;
 
-std::string hex(Origin origin) {
-  char text[20];
-  std::snprintf(text, sizeof text, "%04x", static_cast<unsigned>(static_cast<std::uint64_t>(origin) >> 48));
-  return text;
-}
+std::string hex(Origin origin) { return std::format("{:04x}", std::to_underlying(origin) >> 48); }
 
 std::string when(Hlc hlc) {
   const auto ms = hlc.ms().time_since_epoch().count() % 10'000'000;
@@ -46,20 +43,17 @@ Checker::Checker(World& world, CheckerOptions options) : world_{world}, options_
 }
 
 void Checker::fail(const std::string& rule, NodeId node, const std::string& what) const {
-  char time[32];
-  std::snprintf(time, sizeof time, "%.6f", static_cast<double>(world_.now().count()) / 1e6);
-  throw Violation(rule, "seed " + std::to_string(options_.seed) + ", at " + time + " s, node " +
-                            world_.name(node) + ", whose wall time is off by " +
-                            std::to_string(world_.wall_error(node).count()) + " ms\n  " + what +
-                            "\n  replay: " + options_.replay);
+  const double time = std::chrono::duration<double>{world_.now()}.count();
+  throw Violation(
+      rule, std::format("seed {}, at {:.6f} s, node {}, whose wall time is off by {} ms\n  {}\n  replay: {}",
+                        options_.seed, time, world_.name(node), world_.wall_error(node).count(), what,
+                        options_.replay));
 }
 
 std::string Checker::text(const Write& w) const {
-  return (w.is_clear() ? "clear"
-          : w.deleted  ? "erase"
-                       : "set") +
-         std::string{" #"} + std::to_string(w.id) + " as of " + when(w.as_of) + " stamp " +
-         when(w.stamp.hlc) + " by " + hex(w.stamp.origin);
+  const std::string_view kind = w.is_clear() ? "clear" : w.deleted ? "erase" : "set";
+  return std::format("{} #{} as of {} stamp {} by {}", kind, w.id, when(w.as_of), when(w.stamp.hlc),
+                     hex(w.stamp.origin));
 }
 
 std::string Checker::describe(NodeId node, KeyHash key) const {
@@ -186,8 +180,8 @@ void Checker::check_true_time(NodeId node, const Write& write) const {
   const Write* newest = history_.newest(write.hash);
   if (newest->version() <= write.version() || newest->made_at + grace >= write.made_at) return;
   fail("True time", node,
-       text(write) + " is hidden by " + text(*newest) + ", which was made " +
-           std::to_string((write.made_at - newest->made_at).count() / 1000) + " ms before");
+       std::format("{} is hidden by {}, which was made {} ms before", text(write), text(*newest),
+                   (write.made_at - newest->made_at).count() / 1000));
 }
 
 /// Looked at before the clock that the step before left is forgotten: whatever had expired by then was there
@@ -216,8 +210,7 @@ void Checker::check_pace(NodeId node, NodeView& view) {
     view.pace_from = world_.now();
     view.catch_ups_before = begun;
   } else if (begun - view.catch_ups_before > catch_ups_per_second_max * (world_.size() - 1)) {
-    fail("Pace", node,
-         "it began " + std::to_string(begun - view.catch_ups_before) + " catch-ups within a second");
+    fail("Pace", node, std::format("it began {} catch-ups within a second", begun - view.catch_ups_before));
   }
 }
 
@@ -264,7 +257,7 @@ void Checker::check_emptied(NodeId node, WallMs clock_before) const {
   const Ms ahead = clock_before - world_.wall(node);
   if (ahead > world_.store(node).options().max_drift / 2) return;
   fail("Life: a node emptied itself for no reason", node,
-       "its hybrid clock was " + std::to_string(ahead.count()) + " ms ahead of its wall time");
+       std::format("its hybrid clock was {} ms ahead of its wall time", ahead.count()));
 }
 
 /// An audit repair means that a watermark covered a write which the node did not hold. Only slots that the
@@ -272,7 +265,7 @@ void Checker::check_emptied(NodeId node, WallMs clock_before) const {
 void Checker::check_audits(NodeId node, const NodeView& view) const {
   const std::uint64_t repairs = world_.engine(node).stats().audit_repairs;
   if (repairs > view.repairs_expected)
-    fail("Audit", node, "it found " + std::to_string(repairs) + " slots missing for no reason");
+    fail("Audit", node, std::format("it found {} slots missing for no reason", repairs));
 }
 
 void Checker::check_watermarks(NodeId node, NodeView& view) {
@@ -358,7 +351,7 @@ void Checker::check_bounds(NodeId node, const crdt::StoreStats& stats) const {
   if (options.capacity_entries != 0) check("Bounded: too many entries", stats.live, options.capacity_entries);
   if (stats.reserve_bytes > options.reserve_bytes) {
     fail("Bounded: the reserve exceeds its limit", node,
-         std::to_string(stats.reserve_bytes) + " of " + std::to_string(options.reserve_bytes));
+         std::format("{} of {}", stats.reserve_bytes, options.reserve_bytes));
   }
   const bool old_stubs_go = options.stub_age_min == Ms{0};
   // A shard forgets a part of its stubs at once. It takes these out of a few buckets with each call that
@@ -367,8 +360,7 @@ void Checker::check_bounds(NodeId node, const crdt::StoreStats& stats) const {
   if (options.stub_slots && old_stubs_go)
     check("Bounded: too many stubs", stats.stubs, stubs_max + stubs_max / stubs_sifted_share + shards);
   if (old_stubs_go && stats.bytes > options.capacity_bytes) {
-    fail("Bounded: too many bytes", node,
-         std::to_string(stats.bytes) + " of " + std::to_string(options.capacity_bytes));
+    fail("Bounded: too many bytes", node, std::format("{} of {}", stats.bytes, options.capacity_bytes));
   }
   const Network& network = world_.network();
   check("Bounded: a link was given more than its window", network.unsent_max(),

@@ -6,6 +6,7 @@
 #include <stdexcept>
 #include <string>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "crdt/store/write.hpp"
@@ -103,7 +104,7 @@ class Checker final : public Watcher {
   };
 
   [[nodiscard]] bool is_checked(KeyHash hash) const {
-    return hash == crdt::clear_hash || static_cast<std::uint64_t>(hash) % options_.one_key_of == 0;
+    return hash == crdt::clear_hash || std::to_underlying(hash) % options_.one_key_of == 0;
   }
   [[nodiscard]] std::string text(const Write& write) const;
   void check_clock(NodeId node, NodeView& view);

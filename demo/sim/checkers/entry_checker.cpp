@@ -2,6 +2,7 @@
 #include "demo/sim/checkers/entry_checker.hpp"
 
 #include <algorithm>
+#include <format>
 #include <vector>
 
 namespace geolru::sim {
@@ -12,9 +13,7 @@ constexpr Us entries_checked_every{400'000};
 
 crdt::Tags tags_of(const Write& write) { return crdt::Attributes{write.attributes}.tags(); }
 
-std::string entry_name(const Write& write) {
-  return "write #" + std::to_string(write.id) + " of " + write.key;
-}
+std::string entry_name(const Write& write) { return std::format("write #{} of {}", write.id, write.key); }
 
 }  // namespace
 

@@ -2,6 +2,7 @@
 #include "demo/sim/checkers/lease_checker.hpp"
 
 #include <algorithm>
+#include <format>
 #include <set>
 
 namespace geolru::sim {
@@ -31,8 +32,7 @@ void LeaseChecker::decided(NodeId node, const gossip::Output& output) {
   waits_[node].erase(found);
   if (wait.membership && wait.membership != membership(world_.region(node))) wait.membership.reset();
   if (wait.membership && wait.loads > 2)
-    checker_.fail("Rounds", node,
-                  "a reader has waited for " + std::to_string(wait.loads) + " loads of others");
+    checker_.fail("Rounds", node, std::format("a reader has waited for {} loads of others", wait.loads));
   if (claimed->answer == gossip::Claimed::Answer::granted) check_grant(node, wait);
   if (claimed->answer == gossip::Claimed::Answer::shared) check_shared(node, wait, claimed->value);
 }
@@ -43,8 +43,8 @@ void LeaseChecker::check_grant(NodeId node, const Wait& wait) {
     const bool is_over = world_.now() - holder.since >= Us{load_wait - late_most};
     if (is_over || !wait.membership || holder.membership != wait.membership) continue;
     checker_.fail("Rights", node,
-                  "it may load a key that node " + world_.name(holder.node) + " has loaded for " +
-                      std::to_string((world_.now() - holder.since).count() / 1'000) + " ms");
+                  std::format("it may load a key that node {} has loaded for {} ms", world_.name(holder.node),
+                              (world_.now() - holder.since).count() / 1'000));
   }
   if (wait.membership && grantors(node).size() > 1) ++checked_;
   holders.push_back({node, wait.id, world_.now(), wait.membership});
@@ -91,7 +91,7 @@ void LeaseChecker::stepped(NodeId node) {
   // Nobody waits in a node that stands still.
   if (!world_.paused_since(node, first.at)) {
     checker_.fail("Waits", node,
-                  "a reader has waited for another's load for " + std::to_string(waited.count()) + " ms");
+                  std::format("a reader has waited for another's load for {} ms", waited.count()));
   }
   waits_[node].pop_front();
 }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <format>
 #include <utility>
 
 namespace geolru::sim {
@@ -44,7 +45,7 @@ void LoadChecker::note_arrivals(NodeId node) {
   NodeView& view = nodes_[node];
   if (view.arriving.empty()) return;
   if (records_taken(node) - view.records_before == view.arriving.size())
-    view.came.insert(view.came.end(), view.arriving.begin(), view.arriving.end());
+    view.came.append_range(view.arriving);
   view.arriving.clear();
 }
 
@@ -54,7 +55,7 @@ void LoadChecker::check_voided(NodeId node, const Stored& load) const {
     const Write* write = checker_.history().find(came->hash, came->version);
     if (!write || !load.hides({came->hash, came->version, write->made_at})) continue;
     checker_.fail("Load: stored over a write that had come while it ran", node,
-                  "load #" + std::to_string(load.id) + " over write #" + std::to_string(write->id));
+                  std::format("load #{} over write #{}", load.id, write->id));
   }
 }
 
@@ -142,9 +143,8 @@ void LoadChecker::check_hiding(NodeId node, const Stored& load) const {
   if (!held || held->meta.version() != load.version) return;
   if (!world_.store(node).serves(*held, world_.wall(node))) return;
   checker_.fail("True time: a load hides a later write", node,
-                "load #" + std::to_string(load.id) + ", begun " +
-                    std::to_string((now - load.began).count() / 1'000) + " ms ago; the write was made " +
-                    std::to_string((now - load.hides_since).count() / 1'000) + " ms ago");
+                std::format("load #{}, begun {} ms ago; the write was made {} ms ago", load.id,
+                            (now - load.began).count() / 1'000, (now - load.hides_since).count() / 1'000));
 }
 
 void LoadChecker::forget_old() {

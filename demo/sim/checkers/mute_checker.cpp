@@ -1,6 +1,8 @@
 // demo/sim/checkers/mute_checker.cpp – see mute_checker.hpp.
 #include "demo/sim/checkers/mute_checker.hpp"
 
+#include <format>
+
 #include "demo/sim/world/messages.hpp"
 
 namespace geolru::sim {
@@ -17,8 +19,8 @@ void MuteChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   asked.counted_at = world_.now();
   if (++asked.late <= late_max) return;
   checker_.fail("Mute: a peer that does not answer is asked again", from,
-                "node " + world_.name(to) + " has said nothing for " +
-                    std::to_string((world_.now() - asked.since).count() / 1'000) + " ms since it was asked");
+                std::format("node {} has said nothing for {} ms since it was asked", world_.name(to),
+                            (world_.now() - asked.since).count() / 1'000));
 }
 
 void MuteChecker::started(NodeId node) {

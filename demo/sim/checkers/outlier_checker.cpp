@@ -2,6 +2,7 @@
 #include "demo/sim/checkers/outlier_checker.hpp"
 
 #include <algorithm>
+#include <format>
 
 #include "demo/sim/world/messages.hpp"
 
@@ -59,9 +60,8 @@ void OutlierChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   const auto received = message_in(frame, {options.longest_ttl(), options.hash_seed});
   if (!received || latest_of(view.self, *received) <= *view.last) return;
   checker_.fail("Outlier: a node whose clock is wrong sends what it stamps", from,
-                "to node " + world_.name(to) + ", " +
-                    std::to_string((world_.now() - *view.since).count() / 1'000) +
-                    " ms after it could tell by the clocks of its peers");
+                std::format("to node {}, {} ms after it could tell by the clocks of its peers",
+                            world_.name(to), (world_.now() - *view.since).count() / 1'000));
 }
 
 }  // namespace geolru::sim

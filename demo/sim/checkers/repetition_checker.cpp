@@ -1,6 +1,7 @@
 #include "demo/sim/checkers/repetition_checker.hpp"
 
 #include <algorithm>
+#include <format>
 
 #include "gossip/core/stamps.hpp"
 
@@ -20,9 +21,10 @@ void RepetitionChecker::wrote(NodeId node, const Write& write) {
     return ((call->is_unanswered() || is_shadowed) && call->is_erase) || writes_.may_be_too_far_ahead(*call);
   };
   if (std::ranges::any_of(writes_.sources_of(write), explains)) return;
-  checker_.fail("Faithful", node,
-                "no call of " + world_.name(writes_.forwarded()->follower) + " explains the " +
-                    (write.deleted ? "erase #" : "set #") + std::to_string(write.id) + " of " + write.key);
+  checker_.fail(
+      "Faithful", node,
+      std::format("no call of {} explains the {}{} of {}", world_.name(writes_.forwarded()->follower),
+                  write.deleted ? "erase #" : "set #", write.id, write.key));
 }
 
 void RepetitionChecker::decided(NodeId node, const gossip::Output& output) {
@@ -118,8 +120,8 @@ void RepetitionChecker::check_repeated(NodeId member, const Call& call) {
   note_gc_horizons(member);
   if (time <= gc_horizon_.ms() || time + faults_.max_ttl <= now) return;
   const auto held = store.peek(call.write.hash);
-  const std::string what = "write #" + std::to_string(call.write.id) + " of " + call.write.key + ", which " +
-                           world_.name(call.node) + " has listed";
+  const std::string what = std::format("write #{} of {}, which {} has listed", call.write.id, call.write.key,
+                                       world_.name(call.node));
   if (!held || held->meta.as_of.ms() < time) checker_.fail("Repeated", member, "it lacks the " + what);
   ++found_;
   if (held->meta.deleted || std::ranges::count(call.records, held->meta.version()) == 0) return;

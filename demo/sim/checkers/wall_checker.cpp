@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <format>
 
 namespace geolru::sim {
 
@@ -34,14 +35,15 @@ void WallChecker::stepped(NodeId node) {
   if (is_step && !has_settled && !is_near_another(node)) {
     checker_.fail(
         "Wall time", node,
-        "it was moved by " + std::to_string(moved.count()) + " ms, where the system's clock has been for " +
-            std::to_string((now.steady - view.system_since).count()) + " ms and no other node's is");
+        std::format(
+            "it was moved by {} ms, where the system's clock has been for {} ms and no other node's is",
+            moved.count(), (now.steady - view.system_since).count()));
   }
   const bool was_agreed = view.agreed_since && world_.now() - *view.agreed_since >= agrees_for;
   if (is_step && was_agreed && !is_near_another(node) && agrees_with_all(node, WallMs{view.wall + steady})) {
-    checker_.fail("Wall time", node,
-                  "it was moved by " + std::to_string(moved.count()) +
-                      " ms, away from all others, with whom it agreed");
+    checker_.fail(
+        "Wall time", node,
+        std::format("it was moved by {} ms, away from all others, with whom it agreed", moved.count()));
   }
   if (is_step) note_past(node, world_.now());
   view.wall = wall;

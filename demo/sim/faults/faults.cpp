@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <format>
 #include <stdexcept>
 #include <type_traits>
 
@@ -397,8 +398,7 @@ void turn(Faults& faults, const std::string& changes) {
                             : static_cast<std::int64_t>(text::parse_count(change.substr(equals + 1),
                                                                           std::string{"value of "} + k.name));
     if (number < k.least) {
-      throw std::invalid_argument("'" + change + "' is not " + k.name + "=NUMBER, at least " +
-                                  std::to_string(k.least));
+      throw std::invalid_argument(std::format("'{}' is not {}=NUMBER, at least {}", change, k.name, k.least));
     }
     k.set(faults, number);
   }
@@ -414,13 +414,11 @@ std::string difference(const Faults& from, const Faults& to) {
 }
 
 std::string Faults::describe() const {
-  std::string text = std::to_string(nodes) + " nodes in " + std::to_string(regions) + " regions, " +
-                     std::to_string(keys) + " keys, " + std::to_string(operations_per_s) +
-                     " op/s each; capacity";
+  std::string text = std::format("{} nodes in {} regions, {} keys, {} op/s each; capacity", nodes, regions,
+                                 keys, operations_per_s);
   for (const Capacity& c : capacities)
     text += ' ' + std::to_string(c.entries) + '+' + std::to_string(c.stubs);
-  text += "; max_ttl " + std::to_string(max_ttl.count()) + " ms, max_drift " +
-          std::to_string(max_drift.count()) + " ms";
+  text += std::format("; max_ttl {} ms, max_drift {} ms", max_ttl.count(), max_drift.count());
   const auto add = [&text](const char* name, std::int64_t value) {
     if (value != 0) text += std::string{", "} + name + ' ' + std::to_string(value);
   };

@@ -1,6 +1,8 @@
 // demo/sim/faults/nemesis.cpp – see nemesis.hpp.
 #include "demo/sim/faults/nemesis.hpp"
 
+#include <format>
+
 namespace geolru::sim {
 
 const std::vector<Nemesis::Kind> Nemesis::kinds{
@@ -109,7 +111,7 @@ void Nemesis::isolate_follower() {
   const NodeId follower = world_.size() + random_.below(nodes() - world_.size());
   const Us lasts = up_to(random_.pick({Ms{1'500}, Ms{4'000}, Ms{4'000}, Ms{30'000}}));
   const bool hears = random_.chance(250), is_heard = !hears && random_.chance(333);
-  world_.happened(world_.name(follower) + " is cut off for " + std::to_string(lasts.count() / 1000) + " ms");
+  world_.happened(std::format("{} is cut off for {} ms", world_.name(follower), lasts.count() / 1000));
   for (NodeId member = 0; member < world_.size(); ++member) {
     if (!hears) cut_for(lasts, member, follower);
     if (!is_heard) cut_for(lasts, follower, member);
@@ -121,7 +123,7 @@ void Nemesis::strand_member() {
   const NodeId member = any_member();
   const Us lasts = up_to(Ms{6'000});
   const bool crashes = faults_.crashes != 0 && random_.chance(500);
-  world_.happened(world_.name(member) + " is not heard for " + std::to_string(lasts.count() / 1000) + " ms");
+  world_.happened(std::format("{} is not heard for {} ms", world_.name(member), lasts.count() / 1000));
   for (NodeId other = 0; other < world_.size(); ++other) {
     if (other != member) cut_for(lasts, member, other);
   }
@@ -201,7 +203,7 @@ void Nemesis::set_clock(NodeId node) {
   const bool jump = faults_.jump_max.count() > 0 && random_.chance(500);
   const auto most = Us{jump ? faults_.jump_max : faults_.skew_max}.count();
   const Us skew{random_.between(-most, most)};
-  world_.happened(world_.name(node) + "'s clock is off by " + std::to_string(skew.count() / 1000) + " ms");
+  world_.happened(std::format("{}'s clock is off by {} ms", world_.name(node), skew.count() / 1000));
   world_.set_clock(node, skew,
                    static_cast<int>(random_.between(-faults_.drift_ppm_max, faults_.drift_ppm_max)));
 }
@@ -211,8 +213,7 @@ void Nemesis::step_and_back() {
   const Us lasts = random_.pick({Us{1'000}, Us{50'000}, Us{2s}, Us{9s}, Us{14s}, Us{60s}});
   const unsigned share = random_.pick({0u, 500u, 1'000u});  // per mille of the nodes, and one at least
   const NodeId first = any_node();
-  world_.happened("clocks step by " + std::to_string(by.count() / 1000) + " ms for " +
-                  std::to_string(lasts.count() / 1000) + " ms");
+  world_.happened(std::format("clocks step by {} ms for {} ms", by.count() / 1000, lasts.count() / 1000));
   for (NodeId node = 0; node < nodes(); ++node) {
     if (node != first && !random_.chance(share)) continue;
     const Us before = world_.clock_error(node);

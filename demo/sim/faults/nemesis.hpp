@@ -25,7 +25,7 @@ class Nemesis {
   enum class Target { node, cluster, zone, region, follower_links };
   struct Kind {
     const char* name;
-    unsigned Faults::*per_minute;
+    unsigned Faults::* per_minute;
     Target target;
     void (*strike)(Nemesis&);
   };

@@ -1,6 +1,8 @@
 // demo/sim/scenarios/cluster.cpp – see cluster.hpp.
 #include "demo/sim/scenarios/cluster.hpp"
 
+#include <format>
+
 namespace geolru::sim {
 
 WorldOptions world_options(const Faults& f) {
@@ -237,9 +239,9 @@ void Cluster::writes_in_real_time() {
       const bool has_forgotten =
           has_held[to] && crdt::find_stamp(world_.store(to).gc_horizons(), made.origin) >= made.hlc;
       if (!holds(to) && !has_forgotten)
-        checker_.fail("Real time", to,
-                      "a write of " + world_.name(from) + " is not there after " +
-                          std::to_string(soon.count() / 1'000) + " ms");
+        checker_.fail(
+            "Real time", to,
+            std::format("a write of {} is not there after {} ms", world_.name(from), soon.count() / 1'000));
     }
   }
 }
@@ -358,8 +360,7 @@ void Cluster::writes_with_clocks_apart() {
   const std::uint64_t sent = world_.total_stats().records_out - before;
   // Some writes are sent twice, until the first refusal tells the sender how far the clocks are apart.
   if (sent > 2 * writes)
-    checker_.fail("Cost", 0,
-                  std::to_string(sent) + " records were sent for " + std::to_string(writes) + " writes");
+    checker_.fail("Cost", 0, std::format("{} records were sent for {} writes", sent, writes));
 }
 
 void Cluster::loads_between_clocks() {

@@ -1,6 +1,7 @@
 #include "demo/sim/scenarios/key_rules.hpp"
 
 #include <algorithm>
+#include <format>
 #include <string>
 #include <vector>
 
@@ -258,9 +259,7 @@ class RulesCheck {
     ++checked_;
     const auto lacked = std::ranges::upper_bound(commits_[row], replica);
     if (lacked == commits_[row].end() || read_at <= *lacked + period + allowance) return;
-    callers_.fail(
-        "Old row", node,
-        "row" + std::to_string(row) + " lacks the commit at " + std::to_string(lacked->count()) + " us");
+    callers_.fail("Old row", node, std::format("row{} lacks the commit at {} us", row, lacked->count()));
   }
 
   /// A full member may evict a value that is not kept, but nothing else may take it away.

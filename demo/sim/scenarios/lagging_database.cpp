@@ -1,6 +1,7 @@
 #include "demo/sim/scenarios/lagging_database.hpp"
 
 #include <algorithm>
+#include <format>
 #include <map>
 #include <optional>
 #include <string>
@@ -219,9 +220,9 @@ class DatabaseCheck final : public Watcher {
       const Us clock_errors = *allowed == Us{0} ? Us{0} : 4 * skew + 3ms;
       if (world_.now() <= load.stored_at + *allowed + clock_errors) continue;
       callers_.fail("Database", node,
-                    "it serves " + key_of(row) + ", loaded at " + std::to_string(load.began.count()) +
-                        " us, although it has applied the erase of the commit at " +
-                        std::to_string(commit.at.count()) + " us, which that value lacks");
+                    std::format("it serves {}, loaded at {} us, although it has applied the erase of the "
+                                "commit at {} us, which that value lacks",
+                                key_of(row), load.began.count(), commit.at.count()));
     }
   }
 

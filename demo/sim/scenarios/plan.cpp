@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <format>
 #include <map>
 #include <stdexcept>
 #include <utility>
@@ -186,9 +187,9 @@ class Run {
     spec.store.max_ttl = plan_.max_ttl;
     if (const std::size_t least = crdt::Store::capacity_min(spec.store);
         plan_.load.sample < 1 && spec.store.capacity_bytes < least) {
-      throw std::invalid_argument("--sample leaves a member " + std::to_string(spec.store.capacity_bytes) +
-                                  " bytes, but a store needs " + std::to_string(least) +
-                                  "; raise the share or the capacity");
+      throw std::invalid_argument(std::format(
+          "--sample leaves a member {} bytes, but a store needs {}; raise the share or the capacity",
+          spec.store.capacity_bytes, least));
     }
     spec.serves_followers = plan_.followers_per_region != 0;
     world_.add(std::move(spec));
@@ -371,8 +372,8 @@ class Run {
 Report carry_out(const Plan& plan, std::ostream* transcript, const std::function<void(double)>& progress,
                  Recorder* recorder) {
   if (plan.regions.size() > Meter::regions_max)
-    throw std::invalid_argument("a run has at most " + std::to_string(Meter::regions_max) +
-                                " regions; choose some with --regions");
+    throw std::invalid_argument(
+        std::format("a run has at most {} regions; choose some with --regions", Meter::regions_max));
   if (plan.trace.empty() || plan.load.trace) return Run{plan, transcript, recorder}(progress);
   const Trace trace = Trace::read(plan.trace);
   Plan with_trace = plan;

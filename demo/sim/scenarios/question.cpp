@@ -1,8 +1,8 @@
 #include "demo/sim/scenarios/question.hpp"
 
 #include <algorithm>
+#include <format>
 #include <iostream>
-#include <sstream>
 #include <stdexcept>
 
 #include "crdt/base/text.hpp"
@@ -28,6 +28,7 @@ struct NamedFault {
 
 std::vector<NamedFault> faults_of(const Plan& plan) {
   std::vector<NamedFault> faults;
+  faults.reserve(plan.cuts.size() + plan.pauses.size());
   for (const PlannedSpan& cut : plan.cuts) faults.push_back({"the cut of " + cut.name, cut.from, cut.to});
   for (const PlannedSpan& pause : plan.pauses)
     faults.push_back({"the pause of " + pause.name, pause.from, pause.to});
@@ -38,11 +39,7 @@ std::vector<NamedFault> faults_of(const Plan& plan) {
   return faults;
 }
 
-std::string in_seconds(Us time) {
-  std::ostringstream text;
-  text << std::chrono::duration<double>{time}.count() << " s";
-  return text.str();
-}
+std::string in_seconds(Us time) { return std::format("{:g} s", std::chrono::duration<double>{time}.count()); }
 
 }  // namespace
 
@@ -107,7 +104,7 @@ void Question::skip_oversized_requests() {
                               " has a key above 32 KiB or a value above 8 MiB, which geolru cannot store";
   const std::size_t skipped = std::erase_if(trace_->requests, is_oversized);
   if (trace_->requests.empty()) throw std::invalid_argument(problem);
-  warnings.push_back(problem + "; such requests are skipped, " + std::to_string(skipped) + " in all");
+  warnings.push_back(std::format("{}; such requests are skipped, {} in all", problem, skipped));
 }
 
 void Question::check_trace_options() {
@@ -122,8 +119,9 @@ void Question::check_trace_options() {
     notes.emplace_back(
         "The trace has no sizes, so each value takes a few bytes; give a size with --value-bytes.");
   if (!trace_->has_ops && plan.load.writes_per_mille != 0) {
-    notes.push_back("The trace has no column op, so " + std::to_string(plan.load.writes_per_mille) +
-                    " in 1,000 requests are made writes; see --writes.");
+    notes.push_back(
+        std::format("The trace has no column op, so {} in 1,000 requests are made writes; see --writes.",
+                    plan.load.writes_per_mille));
   }
 }
 
@@ -134,8 +132,8 @@ void Question::check_sample() {
   const std::ptrdiff_t keys = std::ranges::count_if(trace_->keys, [this](const std::string& key) {
     return is_in_sample(key, plan.load.sample, plan.seed);
   });
-  const std::string problem = "--sample leaves " + std::to_string(keys) + " of the trace's " +
-                              std::to_string(trace_->keys.size()) + " keys";
+  const std::string problem =
+      std::format("--sample leaves {} of the trace's {} keys", keys, trace_->keys.size());
   if (keys == 0) throw std::invalid_argument(problem + "; raise the share");
   if (keys < telling_keys_min)
     warnings.push_back(problem + ", so the figures depend on which keys those are; raise the share");

@@ -12,13 +12,13 @@ namespace {
 
 /// Lines that people look for first: faults, and what became of nodes.
 bool is_important(std::string_view line) {
-  return line.starts_with("** ") || line.find(": started as ") != line.npos || line.ends_with(": stopped");
+  return line.starts_with("** ") || line.contains(": started as ") || line.ends_with(": stopped");
 }
 
 /// Returns how many lines of this kind a sample may hold, in units of `few`. Reads are the least informative.
 std::size_t weight(std::string_view line) {
   if (is_important(line)) return 8;
-  return line.find(": get ") == line.npos ? 4 : 1;
+  return !line.contains(": get ") ? 4 : 1;
 }
 
 /// Values are filled up with dots.

@@ -1,5 +1,6 @@
 #include "demo/sim/scenarios/roaming.hpp"
 
+#include <format>
 #include <string>
 #include <vector>
 
@@ -298,7 +299,7 @@ class RoamingCheck {
     const Us missing = session.lives_until - world_.now() - left;
     if (missing > 500ms) {  // The allowance covers the skew of the clocks, and the time of a call.
       callers_.fail("Expiry", node,
-                    session.key + " ends " + std::to_string(missing.count() / 1'000) + " ms too early");
+                    std::format("{} ends {} ms too early", session.key, missing.count() / 1'000));
     }
   }
 

@@ -86,9 +86,9 @@ class RoomCheck {
   /// reads its key again once the fetch has ended.
   void use() {
     for (std::size_t round = 0; round < keys_.size(); ++round) {
-      std::vector<const Key*> requested;
-      for (NodeId node = 0; node < world_.size(); ++node)
-        requested.push_back(&keys_[random_.below(keys_.size() / 2 + (round % 2) * keys_.size() / 4)]);
+      std::vector<const Key*> requested(world_.size());
+      for (const Key*& key : requested)
+        key = &keys_[random_.below(keys_.size() / 2 + (round % 2) * keys_.size() / 4)];
       for (int read = 0; read < 2; ++read) {
         for (NodeId node = 0; node < world_.size(); ++node) world_.get(node, requested[node]->name);
         world_.pass(3ms);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <format>
 #include <string>
 
 #include "crdt/shard/lane.hpp"
@@ -298,14 +299,11 @@ class SlowLinkCheck final : Watcher {
       use_for(step);
       if (lag() >= lag_max) lagged_at = world_.now();
       if (lagged_at - began > allowed) {
-        callers_.fail("Recovery", 1,
-                      "the lag is " + std::to_string(lag().count()) + " ms after " +
-                          std::to_string(allowed / 1s) + " s");
+        callers_.fail("Recovery", 1, std::format("the lag is {} ms after {} s", lag().count(), allowed / 1s));
       }
     }
     if (2 * crossed_ > 3 * written_)
-      callers_.fail("Crossings", 1,
-                    std::to_string(crossed_) + " bytes crossed for " + std::to_string(written_));
+      callers_.fail("Crossings", 1, std::format("{} bytes crossed for {}", crossed_, written_));
   }
 
   void check_detour() {
@@ -320,7 +318,7 @@ class SlowLinkCheck final : Watcher {
     use_for(30s);
     must_erases_overtake_ = true;
     for (const Us end = world_.now() + shape_.lasts; world_.now() < end; use_for(step)) {
-      if (lag() >= lag_max) callers_.fail("Detour", 1, "the lag is " + std::to_string(lag().count()) + " ms");
+      if (lag() >= lag_max) callers_.fail("Detour", 1, std::format("the lag is {} ms", lag().count()));
     }
   }
 

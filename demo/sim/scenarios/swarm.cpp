@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <format>
 #include <map>
 #include <sstream>
 #include <stdexcept>
@@ -193,7 +194,7 @@ Outcome unpack(std::uint64_t seed, const std::string& packed, int status) {
   if (WIFSIGNALED(status) || !(text >> outcome.ok >> outcome.transcript >> rows)) {
     const int ended_by = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
     outcome.problem = ended_by == SIGALRM || ended_by == SIGXCPU
-                          ? "hangs: no end after " + std::to_string(cpu_seconds_max) + " s of a processor"
+                          ? std::format("hangs: no end after {} s of a processor", cpu_seconds_max)
                           : "crashed" + (ended_by != 0 ? " by signal " + std::to_string(ended_by) : "");
     outcome.problem += "\n  replay: geolru-sim --seed " + std::to_string(seed);
     return outcome;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <format>
 #include <map>
 #include <set>
 #include <string>
@@ -225,8 +226,7 @@ class UnfitCheck {
   }
   [[nodiscard]] bool serves(NodeId node) { return health_of(node).warm && !stands_aside(node); }
 
-  void watch(
-      Us time, const std::function<void()>& step = [] {}) {
+  void watch(Us time, const std::function<void()>& step = [] {}) {
     for (const Us end = world_.now() + time; world_.now() < end; world_.pass(probe_interval)) {
       step();
       for (const NodeId node : region_) check_side_of(node);
@@ -300,7 +300,7 @@ class UnfitCheck {
     }
     watch(3s);
     for (const auto& [key, holders] : holders_) {
-      if (holders != 1) callers_.fail("Single", sick(), key + " has " + std::to_string(holders) + " holders");
+      if (holders != 1) callers_.fail("Single", sick(), std::format("{} has {} holders", key, holders));
     }
   }
 

@@ -1,6 +1,7 @@
 #include "demo/sim/users/call_users.hpp"
 
 #include <algorithm>
+#include <format>
 #include <utility>
 
 namespace geolru::sim {
@@ -93,15 +94,15 @@ void CallUsers::increment(NodeId node) {
   const Then check = [this, node, counter, floor = counter->highest](const gossip::Decision& decision) {
     if (decision.outcome != crdt::Outcome::written) return;
     const std::int64_t result = number_in(decision.entry);
-    const std::string what = "an increment of " + counter->key + " returned " + std::to_string(result);
+    const std::string what = std::format("an increment of {} returned {}", counter->key, result);
     if (result > counter->begun)
-      callers_.fail("Once", node, what + " after " + std::to_string(counter->begun) + " calls");
+      callers_.fail("Once", node, std::format("{} after {} calls", what, counter->begun));
     const bool is_new = counter->results.insert(result).second;
     counter->highest = std::max(counter->highest, result);
     if (!counter->is_atomic) return;
     ++atomic_calls_;
     if (!is_new || result <= floor)
-      callers_.fail("Atomic", node, what + " after " + std::to_string(counter->highest));
+      callers_.fail("Atomic", node, std::format("{} after {}", what, counter->highest));
   };
   if (random_.chance(300)) return modify(node, counter, check);
   call(node,
@@ -133,7 +134,7 @@ void CallUsers::read_counter(NodeId node) {
   call(node, {.key = counter->key, .action = action, .ttl = call_ttl},
        [this, node, counter, floor = counter->highest](const gossip::Decision& decision) {
          if (counter->is_atomic && is_answer(decision) && number_in(decision.entry) < floor)
-           callers_.fail("Atomic", node, "a call saw " + counter->key + " below " + std::to_string(floor));
+           callers_.fail("Atomic", node, std::format("a call saw {} below {}", counter->key, floor));
        });
 }
 
@@ -164,13 +165,12 @@ void CallUsers::use_token(NodeId node) {
   const auto check_takers = [this, node, key, added_at = last_key_](unsigned takers) {
     ++atomic_calls_;
     if (takers > 1 || (takers == 0 && is_in_use(added_at)))
-      callers_.fail("Atomic", node, key + " was taken " + std::to_string(takers) + " times");
+      callers_.fail("Atomic", node, std::format("{} was taken {} times", key, takers));
   };
   race(region,
        {.key = key, .condition = Condition::absent, .action = Action::set, .value = "t", .ttl = call_ttl},
        [this, node, region, key, check_takers](unsigned adders) {
-         if (adders != 1)
-           callers_.fail("Atomic", node, key + " was added " + std::to_string(adders) + " times");
+         if (adders != 1) callers_.fail("Atomic", node, std::format("{} was added {} times", key, adders));
          race(region, {.key = key, .condition = Condition::present, .action = Action::erase}, check_takers);
        });
 }

@@ -1,5 +1,7 @@
 #include "demo/sim/users/follower_users.hpp"
 
+#include <format>
+
 #include "lib/role/follower_operations.hpp"
 
 namespace geolru::sim {
@@ -210,7 +212,7 @@ void FollowerUsers::increment(NodeId node) {
                   if (is_calm_ && !is_answer(decision))
                     checker_.fail("Kept", node, "an increment was not answered");
                   if (sum > increments_[key] || (is_calm_ && !sums_[key].insert(sum).second))
-                    checker_.fail("Atomic", node, key + " has reached " + std::to_string(sum));
+                    checker_.fail("Atomic", node, std::format("{} has reached {}", key, sum));
                 });
 }
 
@@ -265,8 +267,8 @@ void FollowerUsers::check_order(NodeId node, const std::string& key, const crdt:
     for (const Call* later : writes_.calls_of(hash)) {
       if (should_win(*later))
         checker_.fail("Order", node,
-                      key + " has the value " + std::to_string(id) + ", which the write " +
-                          std::to_string(later->write.id) + " should have replaced");
+                      std::format("{} has the value {}, which the write {} should have replaced", key, id,
+                                  later->write.id));
     }
   }
 }

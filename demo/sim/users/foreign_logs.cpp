@@ -8,7 +8,7 @@
 namespace geolru::sim {
 
 std::optional<std::string_view> foreign_log_of(std::string_view line) {
-  const auto has = [line](std::string_view part) { return line.find(part) != std::string_view::npos; };
+  const auto has = [line](std::string_view part) { return line.contains(part); };
   if (has("] \"")) {
     // 1700000000.107412 [0 127.0.0.1:60866] "get" "user:1"
     if (is_numeral(line.substr(0, line.find(" [")))) return "the output of Redis' MONITOR";

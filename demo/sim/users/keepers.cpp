@@ -1,6 +1,7 @@
 #include "demo/sim/users/keepers.hpp"
 
 #include <algorithm>
+#include <format>
 #include <utility>
 
 namespace geolru::sim {
@@ -72,8 +73,7 @@ void Keepers::increment(NodeId node, Kept& counter) {
        [this, node, &counter, floor = counter.done](const gossip::Decision& decision) {
          const std::int64_t sum = number_in(decision.entry);
          if (sum <= floor || sum > counter.begun) {
-           callers_.fail("In use", node,
-                         counter.key + " is " + std::to_string(sum) + " after " + std::to_string(floor));
+           callers_.fail("In use", node, std::format("{} is {} after {}", counter.key, sum, floor));
          }
          counter.done = std::max(counter.done, sum);
        });
@@ -108,9 +108,8 @@ void Keepers::count(NodeId node, std::int64_t amount, bool must_be_exact) {
     if (here < floor || here > own.begun || far > far_cell_.begun ||
         (far < far_floor && callers_.may_call(node)))
       callers_.fail("Count", node,
-                    "its region has counted " + std::to_string(own.done) + " and the second " +
-                        std::to_string(far_cell_.done) + ", but the sum has " + std::to_string(here) +
-                        " and " + std::to_string(far));
+                    std::format("its region has counted {} and the second {}, but the sum has {} and {}",
+                                own.done, far_cell_.done, here, far));
     own.done = std::max(own.done, here);
     far_seen_[node] = std::max(far_seen_[node], far);
   };

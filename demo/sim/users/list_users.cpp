@@ -1,5 +1,7 @@
 #include "demo/sim/users/list_users.hpp"
 
+#include <format>
+
 namespace geolru::sim {
 namespace {
 
@@ -59,7 +61,7 @@ void ListUsers::save(NodeId node, const std::string& key, Us logged_in_at) {
   if (logout == nullptr || !checker_.were_clocks_right(logged_in_at - 2s)) return;
   ++checked_;
   if (!saved.deleted && saved.version() > logout->version())
-    checker_.fail("Logout", node, key + " is logged in again by #" + std::to_string(saved.id));
+    checker_.fail("Logout", node, std::format("{} is logged in again by #{}", key, saved.id));
 }
 
 /// A member that withholds a snapshot may have missed the erase in a partition, and leaves its row to the sweep.
@@ -73,8 +75,7 @@ void ListUsers::set_row(NodeId node, const std::string& key) {
     return;
   ++checked_;
   if (row.version() > erase->version() && row.as_of.ms() + row.ttl > erase->as_of.ms() + row_period + drift)
-    checker_.fail("Old row", node,
-                  key + " #" + std::to_string(row.id) + " outlives erase #" + std::to_string(erase->id));
+    checker_.fail("Old row", node, std::format("{} #{} outlives erase #{}", key, row.id, erase->id));
 }
 
 Write ListUsers::set(NodeId node, const std::string& key) {

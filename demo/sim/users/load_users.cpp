@@ -1,5 +1,7 @@
 #include "demo/sim/users/load_users.hpp"
 
+#include <format>
+
 namespace geolru::sim {
 
 void LoadUsers::load(NodeId node, const std::string& key, SetOptions options) {
@@ -56,7 +58,7 @@ void LoadUsers::check(NodeId node, const Call& call, const std::string& key, con
   const auto [read_at, tags] = rows_.contains(id)
                                    ? rows_.at(id)
                                    : std::pair{stored->made_at, crdt::Attributes{stored->attributes}.tags()};
-  const std::string what = "a load of " + key + " has returned #" + std::to_string(id);
+  const std::string what = std::format("a load of {} has returned #{}", key, id);
   if (stored != nullptr && stored->made_at < call.began &&
       stored->as_of.ms() + stored->ttl <= std::min(call.wall, world_.wall(node)))
     checker_.fail("Current", node, what + ", which had expired");
@@ -65,7 +67,7 @@ void LoadUsers::check(NodeId node, const Call& call, const std::string& key, con
         known.is_clear() || known.key == key ||
         std::ranges::any_of(tags, [&](crdt::Tag tag) { return crdt::tag_hash(tag) == known.hash; });
     if (ends_it && read_at < known.made_at && (stored == nullptr || stored->version() < known.version()))
-      checker_.fail("Current", node, what + ", which is older than write #" + std::to_string(known.id));
+      checker_.fail("Current", node, std::format("{}, which is older than write #{}", what, known.id));
   }
 }
 

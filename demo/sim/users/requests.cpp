@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <format>
 #include <stdexcept>
 
 #include "crdt/base/text.hpp"
@@ -19,9 +20,10 @@ std::vector<std::size_t> place_regions(const Trace& trace, const std::vector<std
     if (found != regions.end()) continue;
     std::string known;
     for (const std::string& region : regions) known += (known.empty() ? "" : ", ") + text::quote(region);
-    throw std::invalid_argument("line " + std::to_string(wanted.first_line) + " of the trace: the region " +
-                                text::quote(wanted.name) + " is not in this run, which has " + known +
-                                "; name it in --regions or --round-trips");
+    throw std::invalid_argument(
+        std::format("line {} of the trace: the region {} is not in this run, which has {}; name it in "
+                    "--regions or --round-trips",
+                    wanted.first_line, text::quote(wanted.name), known));
   }
   return places;
 }

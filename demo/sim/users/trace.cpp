@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <format>
 #include <optional>
 #include <stdexcept>
 #include <unordered_set>
@@ -73,8 +74,7 @@ class LineCount {
   [[nodiscard]] std::size_t count() const { return count_; }
   /// Returns a text such as "line 7 and 2 more".
   [[nodiscard]] std::string lines() const {
-    return "line " + std::to_string(first_line_) +
-           (count_ == 1 ? "" : " and " + std::to_string(count_ - 1) + " more");
+    return std::format("line {}{}", first_line_, count_ == 1 ? "" : std::format(" and {} more", count_ - 1));
   }
 
  private:
@@ -85,7 +85,7 @@ class TraceParser {
  public:
   /// Takes whole lines. The first block decides how the file is read.
   void read(std::string_view block) {
-    if (block.find('\0') != std::string_view::npos)
+    if (block.contains('\0'))
       throw std::runtime_error("it has zero bytes, so it is binary; save it as UTF-8 text");
     if (line_number_ == 0) detect_form(block);
     while (!block.empty()) {
@@ -128,7 +128,7 @@ class TraceParser {
  private:
   [[nodiscard]] bool has(Column column) const { return layout_.field[column] != Layout::absent; }
   [[nodiscard]] std::string at_line(const std::string& problem) const {
-    return "line " + std::to_string(line_number_) + ": " + problem;
+    return std::format("line {}: {}", line_number_, problem);
   }
 
   void detect_form(std::string_view block) {
@@ -233,7 +233,7 @@ class TraceParser {
       return text::quote(line) + " looks like a title or a sum, not like a request";
     };
     if (fields.size() == 1 && form_.has_columns &&
-        (trace_.requests.empty() || line.find(form_.dialect.separators) == line.npos))
+        (trace_.requests.empty() || !line.contains(form_.dialect.separators)))
       throw std::invalid_argument(problem() + "; remove it");
     if (fields[0] == "Total" && !key_numbers_.contains("Total")) {
       at_sum_ = at_line(problem());
@@ -356,9 +356,9 @@ class TraceParser {
         first > std::max<crdt::Ms>(std::chrono::seconds{1}, (requests.back().at - first) / 100);
     if (is_slice && first < unix_ms_min) {
       trace_.warnings.push_back(
-          "the trace's times begin at " + std::to_string(first.count()) +
-          " ms, so the run, its warm-up and its faults count from there; to keep the idle "
-          "time before, add a request at time 0");
+          std::format("the trace's times begin at {} ms, so the run, its warm-up and its faults count from "
+                      "there; to keep the idle time before, add a request at time 0",
+                      first.count()));
     }
     const crdt::Ms start = is_slice ? first : crdt::Ms{0};
     for (Request& request : requests) request.at -= start;

@@ -1,6 +1,7 @@
 // demo/sim/users/trace_gaps.cpp – see trace_gaps.hpp.
 #include "demo/sim/users/trace_gaps.hpp"
 
+#include <format>
 #include <string>
 #include <vector>
 
@@ -11,7 +12,7 @@ namespace {
 /// Fills one column, and returns the number of gets that stay without a value. A set with an empty cell ends its key's
 /// value if `sets_reset` is true.
 template <typename Cell>
-std::size_t fill_column(Trace& trace, Cell Request::*column, Cell empty, bool sets_reset) {
+std::size_t fill_column(Trace& trace, Cell Request::* column, Cell empty, bool sets_reset) {
   const auto has_own = [&](const Request& request) {
     const Cell cell = request.*column;
     if (request.op == Request::Op::get) return cell != empty && !(trace.has_ops && cell == Cell{0});
@@ -42,8 +43,9 @@ void fill_gaps(Trace& trace) {
   const std::size_t unsized = fill_column(trace, &Request::bytes, no_bytes, false);
   if (trace.has_sizes && unsized != 0) {
     trace.warnings.push_back(
-        "the trace has no size for the keys of " + std::to_string(unsized) +
-        " gets, so their values take a few bytes; give each key a size in one of its lines");
+        std::format("the trace has no size for the keys of {} gets, so their values take a few bytes; give "
+                    "each key a size in one of its lines",
+                    unsized));
   }
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
+#include <format>
 #include <string>
 #include <unordered_set>
 #include <vector>
@@ -113,10 +114,10 @@ bool is_first_unlike_key(const Rows& rows) {
 /// Adds a warning if the default layout is in doubt.
 void doubt_default_columns(const Rows& rows, Layout& layout) {
   const auto doubt = [&](Column column, const char* meaning) {
-    layout.warnings.push_back("the trace has no header, so its column " + std::to_string(column + 1) +
-                              " is read as the " + meaning +
-                              ", although it looks like a time; name the columns in a first line, such as "
-                              "t_ms,key,size");
+    layout.warnings.push_back(
+        std::format("the trace has no header, so its column {} is read as the {}, although it looks like a "
+                    "time; name the columns in a first line, such as t_ms,key,size",
+                    column + 1, meaning));
   };
   if (is_like_time(rows, time_column)) return;
   if ((is_like_time(rows, key_column) && distinct_in(rows, 1) > 1) || is_first_unlike_key(rows))
@@ -188,9 +189,10 @@ void guess_time_unit(std::span<const std::string_view> lines, bool is_whole, con
   if (is_unix_ms || (is_whole && span == 0 && median < 1e9)) return;
   const bool is_dense = median < 1e9 && is_too_dense_for_ms(times.size(), span, is_whole);
   const auto warn = [&](const char* assumption) {
-    layout.warnings.push_back("the trace's column " + std::to_string(field + 1) +
-                              " has times without a unit, which are read as " + assumption +
-                              "; name the column t_ms for milliseconds, or time_s for seconds");
+    layout.warnings.push_back(
+        std::format("the trace's column {} has times without a unit, which are read as {}; name the column "
+                    "t_ms for milliseconds, or time_s for seconds",
+                    field + 1, assumption));
   };
   // A burst in milliseconds looks just like a calm log in seconds, so it keeps the default unit.
   if (is_dense) {

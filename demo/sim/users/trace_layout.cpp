@@ -43,9 +43,8 @@ const ColumnName* find_column(std::string_view field) {
   std::string name = text::lower(field);
   std::erase_if(name, [](char c) { return std::string_view{" _-()[]"}.find(c) != std::string_view::npos; });
   if (name.empty()) return nullptr;
-  const auto found = std::ranges::find_if(column_names, [&](const ColumnName& each) {
-    return each.names.find(' ' + name + ' ') != std::string_view::npos;
-  });
+  const auto found = std::ranges::find_if(
+      column_names, [&](const ColumnName& each) { return each.names.contains(' ' + name + ' '); });
   return found == column_names.end() ? nullptr : &*found;
 }
 
@@ -89,9 +88,9 @@ bool has_default_order(const Fields& header) {
 /// header. A header such as "#id key" has as many cells as the next row, and is no sentence of unknown words.
 bool is_worded_comment(std::span<const std::string_view> lines, const Dialect& dialect) {
   const std::string_view line = text::trim(lines.front());
-  if (!line.starts_with('#') || line.find(' ') == std::string_view::npos) return false;
+  if (!line.starts_with('#') || !line.contains(' ')) return false;
   const Fields names = split_fields(line, dialect);
-  const bool is_spaced = dialect.separators.find(' ') != std::string_view::npos;
+  const bool is_spaced = dialect.separators.contains(' ');
   if (is_spaced && 2 * std::ranges::count_if(names, find_column) < std::ssize(names)) return true;
   return lines.size() == 1 || split_fields(lines[1], dialect).size() != names.size();
 }
@@ -207,7 +206,7 @@ bool names_columns_of(const Fields& words, bool is_spaced, const std::vector<Fie
   const auto known = std::ranges::count_if(words, find_column);
   const auto has_width = [&](const Fields& row) { return row.size() == words.size(); };
   const auto is_phrase = [](std::string_view word) {
-    return find_column(word) == nullptr && word.find(' ') != std::string_view::npos;
+    return find_column(word) == nullptr && word.contains(' ');
   };
   if (known < 2 || has_numerals(words) || std::ranges::any_of(words, is_phrase) ||
       std::ranges::none_of(rows, has_width))

@@ -26,7 +26,7 @@ class Process final : gossip::CombinedCacheToEnginePort, public Core {
   template <typename Operation, typename Then, typename... Arguments>
   void start(Then then, Arguments&&... arguments) {
     Core& core = *this;
-    run([this, then,
+    run([this, then = std::move(then),
          call = std::make_shared<Operation>(core, std::forward<Arguments>(arguments)...)](Waker& waker) {
       const Poll until = call->poll(waker);
       if (!until) later([then, result = call->result()] { then(result); });

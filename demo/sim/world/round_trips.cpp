@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <format>
 #include <optional>
 #include <stdexcept>
 
@@ -60,7 +61,7 @@ class RowReader {
       const std::string word = text::lower(name);
       return word == "ms" ||
              std::ranges::any_of(std::array{"rtt", "milli", "latency", "round", "_ms", "(ms)"},
-                                 [&](const char* part) { return word.find(part) != word.npos; });
+                                 [&](const char* part) { return word.contains(part); });
     };
     columns_ = names.size();
     const auto time = static_cast<std::size_t>(std::ranges::find_if(names, is_time) - names.begin());
@@ -109,7 +110,7 @@ RoundTrips RoundTrips::parse(std::string_view content) {
     try {
       if (const auto row = reader.read(line)) all.add(row->from, row->to, parse_round_trip(row->round_trip));
     } catch (const std::invalid_argument& error) {
-      throw std::runtime_error("line " + std::to_string(number) + ": " + error.what());
+      throw std::runtime_error(std::format("line {}: {}", number, error.what()));
     }
   }
   if (all.regions_.empty()) throw std::runtime_error("it has no line of the form region,region,milliseconds");
@@ -138,7 +139,7 @@ void RoundTrips::add_all(const SquareTable& table) {
       }
     }
   } catch (const std::invalid_argument& error) {
-    throw std::runtime_error("line " + std::to_string(line) + ": " + error.what());
+    throw std::runtime_error(std::format("line {}: {}", line, error.what()));
   }
 }
 
@@ -154,8 +155,8 @@ std::size_t RoundTrips::add_region(std::string_view name) {
   if (name.empty()) throw std::invalid_argument("a region's name is empty");
   const bool has_control = std::ranges::any_of(name, [](unsigned char c) { return c < ' ' || c == 0x7f; });
   if (name.size() > region_name_bytes_max || has_control) {
-    throw std::invalid_argument("the name " + text::quote(name) + " has a control character, or more than " +
-                                std::to_string(region_name_bytes_max) + " bytes");
+    throw std::invalid_argument(std::format("the name {} has a control character, or more than {} bytes",
+                                            text::quote(name), region_name_bytes_max));
   }
   const auto known =
       std::ranges::find_if(regions_, [&](const std::string& each) { return is_same_name(each, name); });

@@ -3,8 +3,9 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <cstring>
+#include <format>
+#include <utility>
 
 #include "demo/sim/world/messages.hpp"
 
@@ -13,11 +14,9 @@ namespace geolru::sim {
 std::string short_stamp(Hlc hlc) {
   if (hlc.is_zero()) return "0";
   const auto ms = hlc.ms().time_since_epoch().count() - 1'704'067'200'000;
-  char text[48];
-  std::snprintf(text, sizeof text, "%lld.%03lld", static_cast<long long>(ms / 1000),
-                static_cast<long long>(std::abs(ms % 1000)));
+  const std::string text = std::format("{}.{:03}", ms / 1000, std::abs(ms % 1000));
   const unsigned counter = static_cast<unsigned>(hlc.raw & 0xffff);
-  return counter == 0 ? text : std::string{text} + '+' + std::to_string(counter);
+  return counter == 0 ? text : std::format("{}+{}", text, counter);
 }
 
 Transcript::Transcript(World& world, std::ostream* out) : world_{world}, out_{out} { world_.watch(*this); }
@@ -75,19 +74,17 @@ void Transcript::decided(NodeId node, const gossip::Output& output) {
 }
 
 std::ostream& Transcript::line() {
-  char time[32];
-  std::snprintf(time, sizeof time, "%10.6f ", static_cast<double>(world_.now().count()) / 1e6);
-  return *out_ << time;
+  return *out_ << std::format("{:10.6f} ", std::chrono::duration<double>{world_.now()}.count());
 }
 
 std::string Transcript::key(KeyHash hash) const {
   if (hash == crdt::clear_hash) return "(clear)";
-  const auto it = keys_.find(static_cast<std::uint64_t>(hash));
+  const auto it = keys_.find(std::to_underlying(hash));
   return it == keys_.end() ? "?" : it->second;
 }
 
 std::string Transcript::origin(Origin origin) const {
-  const auto it = origins_.find(static_cast<std::uint64_t>(origin));
+  const auto it = origins_.find(std::to_underlying(origin));
   return it == origins_.end() ? "?" : it->second;
 }
 
@@ -96,10 +93,10 @@ void Transcript::wrote(NodeId node, const Write& w) {
   mix(w.stamp.hlc.raw);
   mix(w.as_of.raw ^ w.id);
   // A node that has started a new incarnation by itself writes under another origin.
-  auto& named = origins_[static_cast<std::uint64_t>(w.stamp.origin)];
+  auto& named = origins_[std::to_underlying(w.stamp.origin)];
   if (named.empty()) named = world_.name(node) + "'";
   if (!out_) return;
-  keys_[static_cast<std::uint64_t>(w.hash)] = w.key;
+  keys_[std::to_underlying(w.hash)] = w.key;
   line() << world_.name(node) << ": " << (w.is_clear() ? "clear" : (w.deleted ? "erase " : "set ") + w.key)
          << " #" << w.id << " @" << short_stamp(w.stamp.hlc);
   if (w.as_of != w.stamp.hlc) *out_ << " as of " << short_stamp(w.as_of);
@@ -131,7 +128,7 @@ void Transcript::delivering(NodeId to, NodeId from, const gossip::Received* rece
     keys_[static_cast<std::uint64_t>(world_.hash(key))] = key;
   }
   for (const crdt::Incoming& record : received ? records_of(*received) : std::span<const crdt::Incoming>{}) {
-    if (record.has_value) keys_[static_cast<std::uint64_t>(record.meta.hash)] = record.key;
+    if (record.has_value) keys_[std::to_underlying(record.meta.hash)] = record.key;
   }
   line() << world_.name(from) << " -> " << world_.name(to) << ": "
          << (received ? describe(*received) : std::string{"garbage"}) << "\n";
@@ -181,9 +178,8 @@ std::string Transcript::describe(const gossip::Digest& d) const {
   if (d.role == gossip::Role::none) text += ", streams nothing";
   if (d.role == gossip::Role::ingress) text += ", wants it passed on";
   if (!d.resume_token.empty()) text += " from a mark on";
-  if (d.begins != 0)
-    text += ", begins stream " + std::to_string(d.begins) + (d.resumes ? " where one was" : "");
-  if (!d.known.empty()) text += ", of " + std::to_string(d.known.size()) + " origins known";
+  if (d.begins != 0) text += std::format(", begins stream {}{}", d.begins, d.resumes ? " where one was" : "");
+  if (!d.known.empty()) text += std::format(", of {} origins known", d.known.size());
   for (const auto& [o, hlc] : d.watermarks) text += ", " + origin(o) + ' ' + short_stamp(hlc);
   for (const auto& [o, hlc] : d.gc_horizons) text += ", floor " + origin(o) + ' ' + short_stamp(hlc);
   return text;
@@ -205,14 +201,14 @@ std::string Transcript::describe(const gossip::ReceivedHandover& handover) const
   std::string text = kinds[static_cast<std::size_t>(handover.kind)] + describe(handover.records);
   if (handover.kind != gossip::HandoverKind::want && handover.kind != gossip::HandoverKind::lacks)
     return text;
-  return text + std::to_string(std::ranges::count(handover.marks, true)) + " of the offered values";
+  return std::format("{}{} of the offered values", text, std::ranges::count(handover.marks, true));
 }
 
 std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::ReceivedRecords>(&received)) {
     if (m->early) return "early changes:" + describe(m->records);
-    return "records, stream " + std::to_string(m->stream) + (m->resync ? ", resync:" : ":") +
-           describe(m->records);
+    return std::format("records, stream {}{}{}", m->stream, m->resync ? ", resync:" : ":",
+                       describe(m->records));
   }
   if (const auto* m = std::get_if<gossip::Fetch>(&received)) {
     std::string text = m->whole ? "fetch whole" : "fetch";
@@ -220,7 +216,7 @@ std::string Transcript::describe(const gossip::Received& received) const {
     return text;
   }
   if (const auto* m = std::get_if<gossip::ReceivedFetched>(&received))
-    return "fetched:" + describe(m->records) + ' ' + std::to_string(m->missing.size()) + " missing";
+    return std::format("fetched:{} {} missing", describe(m->records), m->missing.size());
   if (const auto* m = std::get_if<gossip::ReceivedClaim>(&received)) {
     constexpr std::array kinds{
         "asks for the right to load ", "holds the right to load ", "gives up the right to load ",
@@ -230,14 +226,13 @@ std::string Transcript::describe(const gossip::Received& received) const {
            describe(m->records);
   }
   if (const auto* m = std::get_if<gossip::ChunkRequest>(&received))
-    return "asks for " + key(m->wanted.hash) + " from " + std::to_string(m->offset) + " on";
+    return std::format("asks for {} from {} on", key(m->wanted.hash), m->offset);
   if (const auto* m = std::get_if<gossip::ReceivedChunk>(&received)) {
-    return "piece of " + key(m->wanted.hash) + ", " + std::to_string(m->bytes.size()) + " bytes from " +
-           std::to_string(m->offset) + " on";
+    return std::format("piece of {}, {} bytes from {} on", key(m->wanted.hash), m->bytes.size(), m->offset);
   }
   if (const auto* m = std::get_if<gossip::Audit>(&received)) {
-    return std::string{m->again ? "audit again, " : "audit, "} + std::to_string(m->parts.size()) +
-           " parts from " + short_stamp(m->range.above) + " to " + short_stamp(m->range.up_to);
+    return std::format("{}{} parts from {} to {}", m->again ? "audit again, " : "audit, ", m->parts.size(),
+                       short_stamp(m->range.above), short_stamp(m->range.up_to));
   }
   if (const auto* m = std::get_if<gossip::ReceivedVersions>(&received))
     return "versions:" + describe(m->records);
@@ -245,8 +240,8 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::CatchUpNotice>(&received))
     return m->is_complete ? "has caught up for the region" : "catches up for the region";
   if (const auto* m = std::get_if<gossip::Candidacy>(&received)) {
-    return "candidacy, rank " + std::to_string(static_cast<int>(m->rank)) + ", term " +
-           std::to_string(m->term) + ", yields to " + std::to_string(m->yields_to);
+    return std::format("candidacy, rank {}, term {}, yields to {}", static_cast<int>(m->rank), m->term,
+                       m->yields_to);
   }
   if (const auto* m = std::get_if<gossip::ReceivedDecideRequest>(&received))
     return "asks to decide " + std::string{m->operation.key} + ':' + describe(m->records);
@@ -258,8 +253,7 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::Confirmation>(&received))
     return m->kind == gossip::Confirmation::Kind::ask ? "asks to confirm " + short_stamp(m->write)
                                                       : "confirms";
-  if (const auto* m = std::get_if<gossip::ListKeys>(&received))
-    return "list " + std::to_string(m->count) + " keys";
+  if (const auto* m = std::get_if<gossip::ListKeys>(&received)) return std::format("list {} keys", m->count);
   if (const auto* m = std::get_if<gossip::KeyList>(&received))
     return std::to_string(m->entries.size()) + " keys";
   if (const auto* m = std::get_if<gossip::Digest>(&received)) return describe(*m);
@@ -268,30 +262,29 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::Goodbye>(&received)) return "goodbye: " + m->reason;
   if (const auto* m = std::get_if<gossip::Refused>(&received)) return "refused " + short_stamp(m->stamp.hlc);
   if (const auto* m = std::get_if<gossip::Receipt>(&received))
-    return "receipt for " + std::to_string(m->bytes) + " bytes";
+    return std::format("receipt for {} bytes", m->bytes);
   if (const auto* m = std::get_if<gossip::WatermarkRequest>(&received))
     return "asks for a watermark of " + origin(m->write.origin) + " at " + short_stamp(m->write.hlc);
   if (const auto* m = std::get_if<gossip::Acknowledgements>(&received)) {
-    return m->awaited.is_zero() ? "reports " + std::to_string(m->by_peer.size()) + " acknowledgements"
+    return m->awaited.is_zero() ? std::format("reports {} acknowledgements", m->by_peer.size())
                                 : "asks who has acknowledged " + short_stamp(m->awaited);
   }
   if (const auto* m = std::get_if<gossip::FollowerCall>(&received)) {
     constexpr std::array kinds{"decide", "set",    "erase",   "read", "load",  "loaded",
                                "wait",   "attach", "noticed", "hits", "leave", "probe"};
-    return "call " + std::to_string(static_cast<std::uint32_t>(m->id)) + ": " +
-           kinds.at(m->forwarded.index()) + ' ' + std::string{m->operation.key} + ' ' +
-           std::string{m->operation.value.substr(0, 20)};
+    return std::format("call {}: {} {} {}", static_cast<std::uint32_t>(m->id), kinds.at(m->forwarded.index()),
+                       m->operation.key, std::string{m->operation.value.substr(0, 20)});
   }
   if (const auto* m = std::get_if<gossip::ReceivedRepetition>(&received))
     return "repeats" + describe(m->records);
   if (const auto* m = std::get_if<gossip::FollowerUpdate>(&received)) {
-    return "update with " + std::to_string(m->notices.size()) + " notices, answers " +
-           std::to_string(static_cast<std::uint32_t>(m->id)) +
-           (m->record ? ' ' + std::string{m->record->key} + ' ' + std::string{m->record->value.substr(0, 20)}
-                      : "");
+    return std::format(
+        "update with {} notices, answers {}{}", m->notices.size(), static_cast<std::uint32_t>(m->id),
+        m->record ? ' ' + std::string{m->record->key} + ' ' + std::string{m->record->value.substr(0, 20)}
+                  : "");
   }
   if (const auto* m = std::get_if<gossip::ReadReport>(&received))
-    return "has read " + std::to_string(m->hashes.size()) + " copies";
+    return std::format("has read {} copies", m->hashes.size());
   if (const auto* m = std::get_if<gossip::Members>(&received)) {
     std::string text = "members";
     for (const auto& member : m->members)

@@ -119,7 +119,7 @@ void World::start(NodeId id) {
   Node& node = *nodes_[id];
   if (node.next_spec) node.spec = *std::exchange(node.next_spec, std::nullopt);
   const auto origin = static_cast<Origin>(random_.next() | 1);
-  node.spec.store.placement_secret = static_cast<std::uint64_t>(origin);
+  node.spec.store.placement_secret = std::to_underlying(origin);
   Options of_calls{.max_ttl = node.spec.store.max_ttl, .region = node.spec.region};
   of_calls.reach = static_cast<Reach>(options_.reach);
   of_calls.other_max_ttl = node.spec.store.other_max_ttl;

@@ -97,7 +97,7 @@ class Watcher {
   /// A member has made a stub of a follower's repeated set, and is still in that step. Every watcher is told.
   virtual void stubbed(const crdt::Meta&) {}
   virtual void saved(NodeId, const gossip::SavedState&) {
-  }                                       ///< The node has saved a snapshot, and stops next.
+  }  ///< The node has saved a snapshot, and stops next.
   virtual void crashing(NodeId) {}        ///< Its store is still there.
   virtual void clock_changing(NodeId) {}  ///< It still shows what it showed.
   virtual void wall_set(NodeId) {}        ///< Its wall time begins anew at the system's clock.
@@ -107,7 +107,7 @@ class Watcher {
   virtual void claims(NodeId, KeyHash, gossip::ClaimId) {}  ///< The node asks for the lease on loading a key.
   virtual void ends_claim(NodeId, KeyHash, gossip::ClaimId, const gossip::LoadResult&) {}
   virtual void delegates(NodeId, gossip::CallId, const gossip::ForwardedCall&) {
-  }                                                      ///< The follower's engine gets it next.
+  }  ///< The follower's engine gets it next.
   virtual void happened(const std::string& /*what*/) {}  ///< A fault, for people.
 };
 

@@ -82,7 +82,7 @@ void World::receive(NodeId id, NodeId from, LinkId link, const Frame& frame) {
 void World::release_held(NodeId id, LinkId link, std::span<const std::byte> payload) {
   drain(id);
   auto bytes = std::make_shared<std::vector<std::byte>>(crdt::limits::frame_header_bytes);
-  bytes->insert(bytes->end(), payload.begin(), payload.end());
+  bytes->append_range(payload);
   const Frame frame = std::move(bytes);
   const auto message = message_in(frame, {spec(id).store.longest_ttl(), hash_seed_});
   const NodeId from = network_.peer(id, link).value();

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <set>
+#include <utility>
 
 #include "crdt/base/mix.hpp"
 #include "gossip/link/context.hpp"
@@ -51,7 +52,7 @@ class FallbackRegionPolicy : Component {
   std::set<Address> foreign_;
   bool is_seed_tried_ = false;
   // Starts at a different value on each follower, which spreads the guests over the host's members.
-  std::uint64_t round_ = crdt::mix(static_cast<std::uint64_t>(store_.self()));
+  std::uint64_t round_ = crdt::mix(std::to_underlying(store_.self()));
 };
 
 }  // namespace geolru::gossip

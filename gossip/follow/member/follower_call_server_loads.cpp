@@ -3,6 +3,8 @@
 // store. Only then does it send one follower a grant, which is the permission to run the loader.
 #include "gossip/follow/member/follower_call_server.hpp"
 
+#include <utility>
+
 namespace geolru::gossip {
 
 void FollowerCallServer::on_load(Now now, Follower& follower, const FollowerCall& call,
@@ -102,7 +104,7 @@ void FollowerCallServer::on_loaded(Now now, Follower& follower, const FollowerCa
   operation.entry.is_absent =
       result_kind == LoadResult::Kind::nothing && operation.value.empty() && !operation.entry.is_hash;
   const crdt::KeyHash hash = store_.hash(operation.key);
-  const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(load_id));
+  const std::uint64_t number = number_of(follower.link, std::to_underlying(load_id));
   follower.hedged_loads.erase(load_id);
   auto granted = grants_.extract(number);
   if (!granted.empty()) --follower.calls;

@@ -16,7 +16,7 @@ namespace geolru::gossip {
 struct Ok {};
 /// The peer has broken the protocol, so its link must be closed.
 struct ProtocolError {
-  std::uint64_t EngineStats::*counter;  ///< Counts this kind of error.
+  std::uint64_t EngineStats::* counter;  ///< Counts this kind of error.
   std::string reason;
 };
 /// The peer has a write with this node's origin that this node never made, so this node needs a new origin.

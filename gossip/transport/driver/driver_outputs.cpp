@@ -46,7 +46,6 @@ void Driver::report_events() {
 }
 
 void Driver::perform(Dial& dial) {
-  std::string error;
   // Gossip and DNS can supply any address, so a node without TLS checks here that it dials only loopback.
   if (!tls_ && !allows_plain_ && !is_loopback(dial.address)) {
     events_.emplace_back(
@@ -58,11 +57,11 @@ void Driver::perform(Dial& dial) {
     return;
   }
   auto connection =
-      Connection::dial(loop_.get(), *this, make_tls_link(TlsRole::dials), dial.link, dial.address, error);
+      Connection::dial(loop_.get(), *this, make_tls_link(TlsRole::dials), dial.link, dial.address);
   if (connection) {
-    connections_.insert_or_assign(dial.link, std::move(connection));
+    connections_.insert_or_assign(dial.link, std::move(*connection));
   } else {
-    events_.emplace_back(Lost{dial.link, std::move(error)});
+    events_.emplace_back(Lost{dial.link, std::move(connection.error())});
   }
 }
 
@@ -83,7 +82,7 @@ void Driver::perform(Send& send) {
 void Driver::flush_waiting_frames(SteadyMs now) {
   if (to_flush_later_.empty() || now < next_late_flush_) return;
   next_late_flush_ = now + late_flush_interval;
-  to_flush_.insert(to_flush_.end(), to_flush_later_.begin(), to_flush_later_.end());
+  to_flush_.append_range(to_flush_later_);
   to_flush_later_.clear();
   perform_outputs();
 }

@@ -38,14 +38,13 @@ ConnectionPtr Connection::make(uv_loop_t* loop, ConnectionEventHandler& owner, s
   return ConnectionPtr{made.release()};
 }
 
-ConnectionPtr Connection::dial(uv_loop_t* loop, ConnectionEventHandler& owner, std::optional<TlsLink> tls,
-                               LinkId link, const Address& address, std::string& error) {
+std::expected<ConnectionPtr, std::string> Connection::dial(uv_loop_t* loop, ConnectionEventHandler& owner,
+                                                           std::optional<TlsLink> tls, LinkId link,
+                                                           const Address& address) {
   const auto parsed = parse_host_port(address);
   const auto numeric = parsed ? look_up(parsed->host, parsed->port, true) : Lookup{};
-  if (numeric.addresses.empty() || parsed->host.empty() || parsed->port == 0) {
-    error = "not an address that can be dialled";
-    return nullptr;
-  }
+  if (numeric.addresses.empty() || parsed->host.empty() || parsed->port == 0)
+    return std::unexpected{"not an address that can be dialled"};
   auto made = make(loop, owner, std::move(tls), address);
   made->link_ = link;
   made->is_dialled_ = true;
@@ -55,9 +54,8 @@ ConnectionPtr Connection::dial(uv_loop_t* loop, ConnectionEventHandler& owner, s
     result = uv_tcp_connect(&made->connect_, &made->tcp_, numeric.addresses.front().get(), on_connect);
     change.opened(made->file());
   }
-  if (result >= 0) return made;
-  error = reason_of(result);
-  return nullptr;
+  if (result < 0) return std::unexpected{reason_of(result)};
+  return made;
 }
 
 ConnectionPtr Connection::adopt(uv_loop_t* loop, ConnectionEventHandler& owner, std::optional<TlsLink> tls,

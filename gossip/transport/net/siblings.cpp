@@ -20,7 +20,7 @@ std::string sibling_seed(const Address& shared) {
   return 'h' + std::to_string(host) + std::string{sibling_domain} + shared.substr(shared.rfind(':') + 1);
 }
 
-bool is_sibling_seed(std::string_view seed) { return seed.find(sibling_domain) != std::string_view::npos; }
+bool is_sibling_seed(std::string_view seed) { return seed.contains(sibling_domain); }
 
 std::vector<Address> find_siblings(const std::string& seed) {
   const std::string mark = " @" + beacon_prefix(seed);

@@ -26,9 +26,7 @@ class PemText {
     if (!stream_) throw std::bad_alloc{};
   }
 
-  [[nodiscard]] bool contains(std::string_view part) const {
-    return content_.text.find(part) != std::string::npos;
-  }
+  [[nodiscard]] bool contains(std::string_view part) const { return content_.text.contains(part); }
   [[nodiscard]] BIO* stream() const { return stream_.get(); }
 
  private:

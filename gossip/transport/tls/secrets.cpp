@@ -1,6 +1,7 @@
 #include "gossip/transport/tls/secrets.hpp"
 
 #include <algorithm>
+#include <format>
 
 #include "crdt/base/text.hpp"
 #include "crdt/limits.hpp"
@@ -15,7 +16,7 @@ std::vector<std::string> read_secrets(const TextFile& file) {
   const auto is_binary = [](unsigned char c) { return c < 0x20 && c != '\n' && c != '\t'; };
   if (std::ranges::any_of(content, is_binary)) file.refuse("is not text" + advice);
   // Reject PEM files. Each line becomes a secret, and anyone could guess the "-----BEGIN" line.
-  if (content.find("-----BEGIN ") != std::string::npos) file.refuse("is a PEM file" + advice);
+  if (content.contains("-----BEGIN ")) file.refuse("is a PEM file" + advice);
 
   std::vector<std::string> secrets;
   std::string_view rest = content;
@@ -23,16 +24,14 @@ std::vector<std::string> read_secrets(const TextFile& file) {
     const std::string_view line = text::take_line(rest);
     if (line.empty() || line.starts_with('#')) continue;
     if (line.size() < limits::secret_bytes_min || line.size() > limits::secret_bytes_max) {
-      file.refuse("has " + std::to_string(line.size()) + " bytes in line " + std::to_string(number) +
-                  ", but a secret has " + std::to_string(limits::secret_bytes_min) + " to " +
-                  std::to_string(limits::secret_bytes_max) + advice);
+      file.refuse(std::format("has {} bytes in line {}, but a secret has {} to {}{}", line.size(), number,
+                              limits::secret_bytes_min, limits::secret_bytes_max, advice));
     }
     secrets.emplace_back(line);
   }
   if (secrets.empty()) file.refuse("holds no secret (lines that start with # are comments)" + advice);
   if (secrets.size() > limits::secrets_max) {
-    file.refuse("holds " + std::to_string(secrets.size()) + " secrets; keep at most " +
-                std::to_string(limits::secrets_max));
+    file.refuse(std::format("holds {} secrets; keep at most {}", secrets.size(), limits::secrets_max));
   }
   return secrets;
 }

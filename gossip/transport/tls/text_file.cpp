@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <format>
 #include <memory>
 #include <stdexcept>
 #include <system_error>
@@ -42,7 +43,7 @@ WipedText TextFile::read() const {
   WipedText raw{{}};
   while (std::feof(file.get()) == 0) {
     const std::size_t size = raw.text.size();
-    if (size > file_mib_max << 20) refuse("is larger than " + std::to_string(file_mib_max) + " MiB");
+    if (size > file_mib_max << 20) refuse(std::format("is larger than {} MiB", file_mib_max));
     raw.text.resize(size + chunk);
     raw.text.resize(size + std::fread(raw.text.data() + size, 1, chunk, file.get()));
     if (std::ferror(file.get()) != 0) refuse(unreadable());
@@ -60,7 +61,7 @@ WipedText TextFile::read() const {
 }
 
 TextFile::Fingerprint TextFile::fingerprint() const {
-  struct stat found {};
+  struct stat found{};
   if (::stat(path.c_str(), &found) != 0) refuse(unreadable());
   if (S_ISFIFO(found.st_mode)) return {};
   return {.device = found.st_dev,
@@ -75,7 +76,7 @@ TextFile::Fingerprint TextFile::fingerprint() const {
 void TextFile::refuse(const std::string& why) const {
   const std::string subject = "geolru: Options::" + option;
   // If the option holds PEM text instead of a path, quoting it could copy a private key to the log.
-  if (path.find("-----BEGIN ") != std::string::npos)
+  if (path.contains("-----BEGIN "))
     throw std::invalid_argument{subject + " must be the path of a PEM file, not its contents"};
   if (option == "secret_file" && !looks_like_path(path))
     throw std::invalid_argument{subject + " " + why +

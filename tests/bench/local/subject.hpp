@@ -31,10 +31,10 @@ struct Room {
 /// The least a cache can do. `get` copies the value to `out` and returns its size; 0: there is none.
 template <typename C>
 concept Readable = std::constructible_from<C, const Room&> &&
-    requires(C& cache, std::string_view key, std::string_view value, char* out) {
-  { cache.get(key, out) } -> std::same_as<std::size_t>;
-  cache.set(key, value);
-};
+                   requires(C& cache, std::string_view key, std::string_view value, char* out) {
+                     { cache.get(key, out) } -> std::same_as<std::size_t>;
+                     cache.set(key, value);
+                   };
 
 /// Looks up several keys at a time: their values go to `out`, one each `stride` bytes. Returns the bytes found.
 template <typename C>
@@ -44,10 +44,10 @@ concept Batched = requires(C& cache, std::span<const std::string_view> keys, cha
 
 /// Sets several keys at a time.
 template <typename C>
-concept BatchWritten = requires(C& cache,
-                                std::span<const std::pair<std::string_view, std::string_view>> entries) {
-  cache.set_many(entries);
-};
+concept BatchWritten =
+    requires(C& cache, std::span<const std::pair<std::string_view, std::string_view>> entries) {
+      cache.set_many(entries);
+    };
 
 /// What is to be measured, of whatever subject.
 struct Plan {

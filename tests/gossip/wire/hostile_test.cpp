@@ -301,17 +301,17 @@ TEST_CASE("hostile: audits of pieces that are none are rejected", "[wire]") {
 TEST_CASE("hostile: texts, counts and times beyond their bounds are rejected", "[wire]") {
   const std::string name(limits::name_bytes_max + 1, 'n');
   const std::string address(limits::address_bytes_max + 1, 'a');
-  for (std::string Hello::*field : {&Hello::cluster, &Hello::region, &Hello::name}) {
+  for (std::string Hello::* field : {&Hello::cluster, &Hello::region, &Hello::name}) {
     Hello hello = samples::hello();
     hello.*field = name;
     CHECK(reason(hello) == "a text too long");
   }
-  for (std::string Hello::*field : {&Hello::address, &Hello::seen_as}) {
+  for (std::string Hello::* field : {&Hello::address, &Hello::seen_as}) {
     Hello hello = samples::hello();
     hello.*field = address;
     CHECK(reason(hello) == "a text too long");
   }
-  for (std::string Member::*field : {&Member::region, &Member::name, &Member::address}) {
+  for (std::string Member::* field : {&Member::region, &Member::name, &Member::address}) {
     Members members{{Member{.origin = samples::origin(1)}}};
     members.members[0].*field = field == &Member::address ? address : name;
     CHECK(reason(members) == "a text too long");

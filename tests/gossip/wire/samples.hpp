@@ -436,8 +436,10 @@ class Text {
     out_ << '\n';
   }
   template <typename Id>
-  requires std::is_enum_v<Id>
-  static std::uint64_t n(Id id) { return static_cast<std::uint64_t>(id); }
+    requires std::is_enum_v<Id>
+  static std::uint64_t n(Id id) {
+    return static_cast<std::uint64_t>(id);
+  }
   static auto n(WallMs wall) { return wall.time_since_epoch().count(); }
 
   void add(const Hello& m) {
