@@ -25,11 +25,11 @@ foreach harness : harnesses
   name = harness[0]
   corpus = meson.current_source_dir() / 'corpus' / name
   if get_option('fuzz')
-    fuzzers += executable('fuzz_' + name, name + '_fuzz.cpp', dependencies : harness[1],
+    fuzzers += executable('fuzz_' + name, name + '_fuzz.cpp', dependencies : [cpp23, harness[1]],
       include_directories : root_inc, implicit_include_directories : false, link_args : '-fsanitize=fuzzer')
   elif not for_threads
-    replay = executable('replay_' + name, name + '_fuzz.cpp', 'replay_main.cpp', dependencies : [harness[1], unoptimized],
-      include_directories : root_inc, implicit_include_directories : false)
+    replay = executable('replay_' + name, name + '_fuzz.cpp', 'replay_main.cpp',
+      dependencies : [cpp23, harness[1], unoptimized], include_directories : root_inc, implicit_include_directories : false)
     test('replay_' + name, replay, args : fs.is_dir(corpus) ? [corpus] : [], env : test_env, timeout : 300)
   endif
 endforeach

@@ -96,7 +96,9 @@ lib_map = configure_file(input : 'geolru.map.in', output : 'geolru.map', format 
 geolru_lib = library('geolru',
   link_whole : [lib_internal, gossip_libs, crdt_lib],
   dependencies : [capnp_dep, compression_dep, openssl_dep, threads_dep, uv_dep, xxhash_dep],
-  link_args : '-Wl,--version-script=' + meson.current_build_dir() / 'geolru.map', link_depends : lib_map,
+  # std::format needs a function that an older libgcc_s lacks, and an older C compiler links against its own.
+  link_args : ['-Wl,--version-script=' + meson.current_build_dir() / 'geolru.map', cpp.get_supported_link_arguments('-lgcc')],
+  link_depends : lib_map,
   version : meson.project_version(), soversion : abi, install : true)
 
 install_headers('include/geolru.h')

@@ -21,6 +21,7 @@ foreach name, needs : examples
     implicit_include_directories : false)
 endforeach
 
+# Meson 1.0 knows C23 only as c2x. tests/install/run also builds this program as C11.
 add_languages('c', native : false)
-example_programs += executable('from_c', 'from_c.c', dependencies : geolru_dep, c_args : ['-Wconversion', '-Wstrict-prototypes', '--std=c23'],
-  override_options : ['unity=off'], implicit_include_directories : false)
+example_programs += executable('from_c', 'from_c.c', dependencies : geolru_dep, c_args : ['-Wconversion', '-Wstrict-prototypes'],
+  override_options : ['c_std=c2x', 'unity=off'], implicit_include_directories : false)

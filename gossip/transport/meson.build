@@ -26,7 +26,7 @@ transport_sources = files(
 )
 
 # libuv's and Linux's headers define the structs of TCP differently, so this source cannot join the unity build.
-congestion_lib = static_library('congestion', 'net/congestion.cpp', include_directories : root_inc,
+congestion_lib = static_library('congestion', 'net/congestion.cpp', dependencies : cpp23, include_directories : root_inc,
   implicit_include_directories : false, pic : true, override_options : 'unity=off')
 
 # libuv, OpenSSL and libzstd end here.
