@@ -12,6 +12,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace geolru::sim {
 
@@ -47,9 +48,8 @@ class Chunks {
 void from_archive(Chunks& packed, const PieceSink& take) {
   const std::unique_ptr<archive, decltype(&archive_read_free)> reader{archive_read_new(), &archive_read_free};
   if (!reader) throw std::bad_alloc{};
-  for (const auto support :
-       {archive_read_support_filter_bzip2, archive_read_support_filter_lz4, archive_read_support_filter_xz,
-        archive_read_support_filter_zstd, archive_read_support_format_empty, archive_read_support_format_raw})
+  for (const auto support : {archive_read_support_filter_xz, archive_read_support_filter_zstd,
+                             archive_read_support_format_empty, archive_read_support_format_raw})
     support(reader.get());
   const auto check = [&](la_ssize_t result) {
     packed.throw_if_failed();
@@ -103,8 +103,13 @@ void from_gzip(Chunks& packed, const PieceSink& take) {
 void decompress(std::istream& in, const PieceSink& take) {
   Chunks chunks{in};
   const std::string_view content = chunks.peek();
-  if (content.starts_with("PK\x03\x04"))
-    throw std::runtime_error("it is in ZIP (or Excel) format; use plain text, gzip or zstd");
+  // libarchive would silently end bzip2 and LZ4 at a damaged stream.
+  constexpr std::array<std::pair<std::string_view, const char*>, 3> others{
+      {{"BZh91AY", "bzip2"}, {"\x04\x22\x4d\x18", "LZ4"}, {"PK\x03\x04", "ZIP (or Excel)"}}};
+  for (const auto& [magic, format] : others) {
+    if (content.starts_with(magic))
+      throw std::runtime_error(std::format("it is in {} format; use plain text, gzip, zstd or xz", format));
+  }
   content.starts_with("\x1f\x8b") ? from_gzip(chunks, take) : from_archive(chunks, take);
 }
 

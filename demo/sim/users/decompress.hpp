@@ -9,8 +9,8 @@ namespace geolru::sim {
 
 using PieceSink = std::function<void(std::string_view)>;
 
-/// Passes the content of `in` to `take` piece by piece. Unpacks gzip, zstd, xz, bzip2 and LZ4, and passes on
-/// other content as it is. Throws std::runtime_error if the data is damaged or is a ZIP file.
+/// Passes the content of `in` to `take` piece by piece. Unpacks gzip, zstd and xz, and passes on other content
+/// as it is. Throws std::runtime_error if the data is damaged or is in another well-known format, such as ZIP.
 void decompress(std::istream& in, const PieceSink& take);
 
 }  // namespace geolru::sim
