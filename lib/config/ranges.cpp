@@ -88,7 +88,7 @@ gossip::HostPort check_address(const char* member, const std::string& address) {
     if (auto parsed = gossip::parse_host_port(address)) return *std::move(parsed);
   }
   refuse(std::string{"Options::"} + member + " holds " + text::quote(address) +
-         ", which is no address; write host:port, [v6]:port or :port");
+         ", which is no address; write host:port, [v6]:port or :port, with no leading zeros in IPv4");
 }
 
 void check_capacity(const std::string& member, std::size_t bytes, const crdt::StoreOptions& store) {
