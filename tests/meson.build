@@ -10,14 +10,18 @@ if not archive_dep.found()
   subdir_done()
 endif
 
+# Clang takes the __COUNTER__ in Catch2's macros for an extension of C.
+for_catch = cpp.get_supported_arguments('-Wno-c2y-extensions')
 catch = dependency('catch2-with-main', required : false)
 if catch.found()
+  catch = declare_dependency(dependencies : catch, compile_args : for_catch)
   catch_dep = catch
 else
   catch = dependency('catch2', version : ['>= 2.13', '< 3'], required : with_tests)
   if not catch.found()
     subdir_done()
   endif
+  catch = declare_dependency(dependencies : catch, compile_args : for_catch)
   catch_main = static_library('catch_main', 'support/catch_main.cpp', dependencies : [catch, unoptimized])
   catch_dep = declare_dependency(link_whole : catch_main, dependencies : catch)
 endif

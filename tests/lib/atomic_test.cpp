@@ -115,7 +115,7 @@ TEST_CASE("atomic: more asynchronous calls than the engine takes at once all end
   constexpr int increments = 5'000, modifications = 200;
   std::atomic<std::int64_t> sum = 0, ended = 0;
   const auto note = [&](const Decided& decided) {
-    sum += decided.value ? std::stoi(decided.value->str()) : 0;
+    sum += decided.value ? std::strtol(decided.value->str().c_str(), nullptr, 10) : 0;
     ended += decided ? 1 : 0;
   };
   for (int i = 0; i < increments; ++i) nodes[i].increment_async("n", 1, note);

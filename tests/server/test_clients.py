@@ -83,7 +83,7 @@ def test_hiredis(world, pair):
     if subprocess.run(["pkg-config", "--exists", "hiredis"], check=False).returncode != 0:
         pytest.skip("hiredis is not installed")
     program = world.folder / "hiredis_client"
-    subprocess.run(["cc", "-std=c23", "-Wall", "-o", program, CLIENTS / "hiredis_client.c", "-lhiredis"],
+    subprocess.run(["cc", "-std=gnu23", "-Wall", "-o", program, CLIENTS / "hiredis_client.c", "-lhiredis"],
                    check=True)
     drive(world, pair, "hiredis", [program])
 
