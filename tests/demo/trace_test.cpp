@@ -151,6 +151,11 @@ TEST_CASE("trace: a file that cannot be read names the line and the cause", "[si
   CHECK_THROWS_WITH(Trace::read("/"), ContainsSubstring("directory"));
 }
 
+TEST_CASE("trace: a title may mention more columns than the header has", "[sim]") {
+  const Trace trace = read_content("Export of key size ttl time\nkey,size\nuser a,30\nuser b,40\n");
+  CHECK(trace.keys == std::vector<std::string>{"user a", "user b"});
+}
+
 TEST_CASE("trace: concatenated archives are read to the end", "[sim]") {
   for (const std::string& archive : {clean_gzip, clean_zstd, clean_xz}) {
     std::istringstream in{archive + archive};

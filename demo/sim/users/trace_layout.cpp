@@ -4,6 +4,7 @@
 #include <optional>
 #include <span>
 #include <stdexcept>
+#include <tuple>
 #include <utility>
 
 #include "crdt/base/text.hpp"
@@ -99,6 +100,7 @@ bool is_worded_comment(std::span<const std::string_view> lines, const Dialect& d
 struct HeaderCandidate {
   Dialect dialect;
   std::ptrdiff_t known = 0, unknown = 0;  ///< Numbers of names.
+  bool fits_next_line = false;            ///< That line has as many cells.
 };
 
 /// Returns the dialect that makes line `at` a header with the fewest unknown names. The separator must occur below the
@@ -122,13 +124,14 @@ std::optional<HeaderCandidate> header_at(std::span<const std::string_view> lines
       continue;
     const std::ptrdiff_t known = std::ranges::count_if(names, find_column);
     const std::ptrdiff_t unknown = std::ssize(names) - known;
-    if (!best || unknown < best->unknown) best = HeaderCandidate{dialect, known, unknown};
+    const bool fits_next_line = split_fields(lines[at + 1], dialect).size() == names.size();
+    if (!best || unknown < best->unknown) best = HeaderCandidate{dialect, known, unknown, fits_next_line};
   }
   return best;
 }
 
 /// Returns the dialect of the header, which only a title of a few lines may precede. A title may mention columns too,
-/// so the line with the most known names counts.
+/// so a line that fits the next one counts first, and then the one with the most known names.
 std::optional<Dialect> dialect_of_header(std::span<const std::string_view> lines) {
   if (lines.empty()) return std::nullopt;
   // The header "key" gets the first dialect, so that only a tab ends a key.
@@ -136,7 +139,9 @@ std::optional<Dialect> dialect_of_header(std::span<const std::string_view> lines
     const Fields names = split_fields(lines[0], dialect);
     if (names.size() == 1 && is_header(names)) return dialect;
   }
-  const auto rank = [](const HeaderCandidate& header) { return std::pair{header.known, -header.unknown}; };
+  const auto rank = [](const HeaderCandidate& header) {
+    return std::tuple{header.fits_next_line, header.known, -header.unknown};
+  };
   std::optional<HeaderCandidate> best;
   for (std::size_t i = 0; i <= title_lines_max && i < lines.size(); ++i) {
     const std::optional<HeaderCandidate> header = header_at(lines, i);
