@@ -142,7 +142,7 @@ TEST_CASE("unloading: threads that used the library may live on, and end later",
 TEST_CASE("unloading: nothing is left behind", "[unload][slow]") {
   Worker worker;
   std::size_t files = 0;
-  std::size_t before = 0;
+  [[maybe_unused]] std::size_t before = 0;
   for (int round = 0; round < 40; ++round) {
     if (round == 10) {
       files = open_files();
