@@ -59,7 +59,8 @@ TEST_CASE_METHOD(History, "forgetting: a restarted listener meets one peer befor
   write_values(late);
   Node& listener = restart(old, forgetful("a"));
   wires.cut(listener, late);
-  Node& early = wires.add(joining({&listener}, forgetful("a")), GENERATE(only_dials, Wires::Listens::yes));
+  Node& early =
+      wires.add(joining({&listener}, forgetful("a")), GENERATE(auto(only_dials), Wires::Listens::yes));
   wires.cut(early, late);
   isolate(old);
   run(1s);

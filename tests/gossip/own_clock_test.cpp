@@ -140,7 +140,7 @@ TEST_CASE("own clock: a wrong node whose only seed is a balancer meets enough pe
   auto& first = wires.add();
   auto& second = wires.add(joining({&first}));
   // Neither side learns the other's members from gossip: their records seem to be expired or from the future.
-  first.wall_offset = second.wall_offset = GENERATE(hour, -hour);
+  first.wall_offset = second.wall_offset = GENERATE(auto(hour), -hour);
   wires.run(5s);
   wires.balancers[balancer] = {&first, &second};
   Setup setup;
@@ -155,7 +155,7 @@ TEST_CASE("own clock: two seeds are enough to quarantine a node whose clock is a
   Wires wires;
   auto& first = wires.add();
   auto& second = wires.add(joining({&first}));
-  first.wall_offset = second.wall_offset = GENERATE(hour, -hour);
+  first.wall_offset = second.wall_offset = GENERATE(auto(hour), -hour);
   wires.run(5s);
   auto& wrong = wires.add(joining({&first, &second}));
   CHECK(wires.run_until([&] { return wrong.engine->gauges().clock_is_wrong; }, 60s));

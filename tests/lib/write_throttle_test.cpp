@@ -59,7 +59,7 @@ TEST_CASE_METHOD(Throttled, "throttle: a write frees retired values before it wa
     overwrite_mebibytes(16);
   }
   REQUIRE(store.retired_bytes() >= 15 * mib);
-  CHECK(delayed_of(20, GENERATE(large, quantum / 10)) == 0);
+  CHECK(delayed_of(20, GENERATE(auto(large), quantum / 10)) == 0);
   CHECK(store.retired_bytes() == 0);
 }
 
