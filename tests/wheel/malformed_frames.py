@@ -12,7 +12,7 @@ xxh3.restype, xxh3.argtypes = ctypes.c_uint64, [ctypes.c_char_p, ctypes.c_size_t
 lines = []
 handler = logging.Handler()
 handler.emit = lambda record: lines.append(record.getMessage())
-logging.getLogger("geolru").addHandler(handler)
+logging.basicConfig(level=logging.DEBUG, handlers=[handler])
 
 with geolru.Cache(listen="127.0.0.1:0") as cache:
     host, _, port = cache.members()[0].address.rpartition(":")
