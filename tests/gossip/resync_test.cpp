@@ -533,6 +533,33 @@ TEST_CASE("resync: one whose end was refused is asked for again after a pause, w
   }
 }
 
+// Seed 586058698.
+TEST_CASE("resync: the node asks again if a push has crossed its request to resume", "[resync]") {
+  Wires wires;
+  auto& node = wires.add();
+  auto& stranger = wires.stranger(node);
+  const Origin peer{77};
+  const Stamps forgotten{{peer, Hlc::at(wires.wall(node) - 1s)}};
+  const auto is_asked = [&](Request what) {
+    return wires.run_until([&] { return takes_ask(stranger, what); }, 2s);
+  };
+  wires.say(stranger, hello_of(wires, node, peer));
+  wires.say(stranger, Digest{.gc_horizons = forgotten, .role = Role::member});
+  REQUIRE(is_asked(Request::resync));
+  wires.say(stranger, Digest{.role = Role::member, .begins = 1, .requests = 1});
+  wires.say(stranger,
+            Records{.stream = 1, .resync = true, .resume_token = make_resume_token(peer, {.heads = {1}})});
+  wires.say(stranger, Digest{.request = Request::stopped, .role = Role::member, .requests = 1});
+  REQUIRE(is_asked(Request::resync));
+  wires.say(stranger, Digest{.role = Role::member, .begins = 2, .requests = 1});
+  wires.say(stranger, Heartbeat{.stream = 2, .complete = true, .watermarks = forgotten});
+  Digest resumed{.role = Role::member, .begins = 3, .requests = 2};
+  resumed.resumes = true;
+  wires.say(stranger, resumed);
+  wires.say(stranger, Heartbeat{.stream = 3, .complete = true, .resync = true});
+  CHECK(is_asked(Request::catch_up));
+}
+
 // Swarm seed 508: a node that is silent for its clock may stand behind floors of its own writes, and no resync helps that.
 TEST_CASE("resync: one that leaves the node behind is followed by the next after a pause", "[resync]") {
   Wires wires;

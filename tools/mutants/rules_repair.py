@@ -67,7 +67,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("pushes: at both ends", "gossip/connect/roles.cpp",
      "replication_.catch_up_client.is_receiving(link) || ", ""),
     ("pushes: or end in vain", "gossip/replication/streams/receiver.cpp",
-     "    if (promised) catch_up_client_.discard_catch_up(link);\n", ""),
+     "    if (promised) catch_up_client_.discard_catch_up(now, link);\n", ""),
     ("pushes: or until they stop", "gossip/replication/repair/catch_up_client.cpp",
      "  link.streams.on_announced(0);\n", ""),
     ("pushes: a delivered write is not pushed again", "gossip/replication/streams/catch_up_sender.cpp",

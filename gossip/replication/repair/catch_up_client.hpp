@@ -65,7 +65,7 @@ class CatchUpClient : Component {
     return requests_[link].current && requests_[link].current->stream == link.streams.announced_stream();
   }
   /// Called when this node rejects the end of a catch-up. The next catch-up starts from the beginning.
-  void discard_catch_up(const Link& link) { requests_[link].current.reset(); }
+  void discard_catch_up(Now now, Link& link);
   void on_end_accepted(const Link& link) {
     requests_[link].current = requests_[link].resumed_from = std::nullopt;
   }
@@ -120,6 +120,7 @@ class CatchUpClient : Component {
   [[nodiscard]] bool gains_by_waiting(Now now, const Link& link) const;
   [[nodiscard]] bool bootstraps_from_neighbour(Now now, Ms within) const;
   [[nodiscard]] bool prefers_neighbour(Now now, const Link& link) const;
+  void end_inbound(Now now, Link& link);
   void send_request(Now now, Link& link, Request what);
   void keep_catch_up(Now now, Link& link);
 
