@@ -539,25 +539,28 @@ TEST_CASE("resync: the node asks again if a push has crossed its request to resu
   auto& node = wires.add();
   auto& stranger = wires.stranger(node);
   const Origin peer{77};
+  const Role role = GENERATE(Role::member, Role::none);
   const Stamps forgotten{{peer, Hlc::at(wires.wall(node) - 1s)}};
   const auto is_asked = [&](Request what) {
     return wires.run_until([&] { return takes_ask(stranger, what); }, 2s);
   };
   wires.say(stranger, hello_of(wires, node, peer));
-  wires.say(stranger, Digest{.gc_horizons = forgotten, .role = Role::member});
+  wires.say(stranger, Digest{.gc_horizons = forgotten, .role = role});
   REQUIRE(is_asked(Request::resync));
-  wires.say(stranger, Digest{.role = Role::member, .begins = 1, .requests = 1});
+  wires.say(stranger, Digest{.role = role, .begins = 1, .requests = 1});
   wires.say(stranger,
             Records{.stream = 1, .resync = true, .resume_token = make_resume_token(peer, {.heads = {1}})});
-  wires.say(stranger, Digest{.request = Request::stopped, .role = Role::member, .requests = 1});
+  wires.say(stranger, Digest{.request = Request::stopped, .role = role, .requests = 1});
   REQUIRE(is_asked(Request::resync));
-  wires.say(stranger, Digest{.role = Role::member, .begins = 2, .requests = 1});
+  wires.say(stranger, Digest{.role = role, .begins = 2, .requests = 1});
   wires.say(stranger, Heartbeat{.stream = 2, .complete = true, .watermarks = forgotten});
-  Digest resumed{.role = Role::member, .begins = 3, .requests = 2};
+  Digest resumed{.role = role, .begins = 3, .requests = 2};
   resumed.resumes = true;
   wires.say(stranger, resumed);
   wires.say(stranger, Heartbeat{.stream = 3, .complete = true, .resync = true});
-  CHECK(is_asked(Request::catch_up));
+  if (role == Role::member) CHECK(is_asked(Request::catch_up));
+  wires.say(stranger, Digest{.gc_horizons = {{peer, Hlc::at(wires.wall(node))}}, .role = role});
+  CHECK(is_asked(Request::resync));
 }
 
 // Swarm seed 508: a node that is silent for its clock may stand behind floors of its own writes, and no resync helps that.
