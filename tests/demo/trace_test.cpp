@@ -151,9 +151,11 @@ TEST_CASE("trace: a file that cannot be read names the line and the cause", "[si
   CHECK_THROWS_WITH(Trace::read("/"), ContainsSubstring("directory"));
 }
 
-TEST_CASE("trace: a title may mention more columns than the header has", "[sim]") {
-  const Trace trace = read_content("Export of key size ttl time\nkey,size\nuser a,30\nuser b,40\n");
-  CHECK(trace.keys == std::vector<std::string>{"user a", "user b"});
+TEST_CASE("trace: a title that mentions columns does not decide the separator", "[sim]") {
+  const std::string head = GENERATE(as<std::string>{}, "Export of key size ttl time\nkey,size\n",
+                                    "Export of key size ttl time\nmade by the ops team today\nkey,size\n",
+                                    "Requests by key\nExported last Monday\nkey,size,ttl\n");
+  CHECK(read_content(head + "user a,30\nuser b,40\n").keys == std::vector<std::string>{"user a", "user b"});
 }
 
 TEST_CASE("trace: concatenated archives are read to the end", "[sim]") {

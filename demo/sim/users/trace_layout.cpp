@@ -100,7 +100,7 @@ bool is_worded_comment(std::span<const std::string_view> lines, const Dialect& d
 struct HeaderCandidate {
   Dialect dialect;
   std::ptrdiff_t known = 0, unknown = 0;  ///< Numbers of names.
-  bool fits_next_line = false;            ///< That line has as many cells.
+  bool fits_next_line = false;            ///< That line is a request with as many cells.
 };
 
 /// Returns the dialect that makes line `at` a header with the fewest unknown names. The separator must occur below the
@@ -124,7 +124,8 @@ std::optional<HeaderCandidate> header_at(std::span<const std::string_view> lines
       continue;
     const std::ptrdiff_t known = std::ranges::count_if(names, find_column);
     const std::ptrdiff_t unknown = std::ssize(names) - known;
-    const bool fits_next_line = split_fields(lines[at + 1], dialect).size() == names.size();
+    const Fields next = split_fields(lines[at + 1], dialect);
+    const bool fits_next_line = next.size() == names.size() && has_numerals(next);
     if (!best || unknown < best->unknown) best = HeaderCandidate{dialect, known, unknown, fits_next_line};
   }
   return best;
