@@ -50,28 +50,44 @@ def test_django_cache_page_is_shared_and_invalidated_across_regions(node):
         assert Client().get("/").content != first
 
 
-@pytest.mark.parametrize("engine, is_undone", [("django.contrib.sessions.backends.cache", True),
-                                               ("geolru.django_sessions", False)])
-def test_only_djangos_own_session_engine_undoes_a_logout(node, monkeypatch, engine, is_undone):
+@pytest.mark.parametrize("engine", ["django.contrib.sessions.backends.cache", "geolru.django_sessions"])
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_save_loses_to_a_logout_that_follows_its_read(node, monkeypatch, engine, is_async):
+    store = importlib.import_module(engine).SessionStore
+    if is_async and not hasattr(store, "asave"):
+        pytest.skip("this Django has no asynchronous sessions")
     peer = node(codec="pickle", region="us")
-    with django_caches(engine, REGION="eu", SEEDS=[address_of(peer)]), caches["default"].cache as own:
+    with django_caches(f"{engine} {is_async}", REGION="eu", SEEDS=[address_of(peer)]), \
+            caches["default"].cache as own:
         assert own.wait_ready(60)
-        session = importlib.import_module(engine).SessionStore()
+        session = store()
+        save = (lambda: asyncio.run(session.asave())) if is_async else session.save
         session.create()
         session["user"] = "Ada"
         session.set_expiry(100)
-        session.save()
-        key, look_up = f":1:{session.cache_key}", own._own().fetch_many
+        save()
+        key = f":1:{session.cache_key}"
         eventually(lambda: peer.get(key, {}).get("user") == "Ada" and 50 < peer.ttl(key) <= 100)
 
-        def look_up_before_logout(*arguments):
-            found = look_up(*arguments)
+        def log_out_before_the_write(timeout):
             assert own.wait_applied(peer.erase(key), 60)
-            return found
-        monkeypatch.setattr(own._own(), "fetch_many", look_up_before_logout)
-        with contextlib.nullcontext() if is_undone else pytest.raises(UpdateError):
-            session.save()
-        assert (key in own) == is_undone
+            return timeout
+        monkeypatch.setattr(type(caches["default"]), "_ttl", staticmethod(log_out_before_the_write))
+        with pytest.raises(UpdateError) if engine.startswith("geolru") else contextlib.nullcontext():
+            save()
+        assert key not in own
+
+
+@pytest.mark.parametrize("key, is_stored", [
+    ("django.contrib.sessions.cache" + "k" * 32, False), ("django.contrib.sessions.cache.count", True),
+    ("django.contrib.sessions.cached_db" + "k" * 32, True),
+    ("django.contrib.sessions.cached_db" + "k" * 28, True)])
+def test_set_creates_every_key_but_a_session_of_the_cache_engine(key: str, is_stored: bool) -> None:
+    with django_caches("absent sessions"):
+        cache = caches["default"]
+        cache.set(key, {})
+        asyncio.run(cache.aset(key, {}, version=2))
+        assert cache.has_key(key) == cache.has_key(key, version=2) == is_stored  # noqa: W601
 
 
 @pytest.mark.parametrize("call", ["load", "exists", "save", "create"])

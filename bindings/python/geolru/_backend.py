@@ -18,6 +18,7 @@ from ._loads._terms import Terms, bare
 from ._options import EntryOptions, Loaded, Reach, entry_options, milliseconds
 from ._process import logger
 from ._replica import MISSING, NOT_HELD, Fetched
+from ._sites import Site, SiteCache
 
 FOR_EVER = math.inf
 """A TTL that the library shortens to `max_ttl`."""
@@ -30,12 +31,28 @@ _emptied: weakref.WeakSet[Cache] = weakref.WeakSet()  # The caches that have war
 
 _COPY_CHECK_MS = 1000
 
+_TO_SHARE = "set the option listen, seeds or follow"
 
-def make_cache(settings: Mapping[str, Any], url: str | None = None) -> Cache:
+
+def _construct(settings: Mapping[str, Any], url: str | None) -> SiteCache:
     """Both frameworks cache their own response objects, so the codec is pickle unless another is set."""
     options: dict[str, Any] = {"codec": "pickle", "confirm_writes": None if url else True, **settings}
-    cache = _signature.construct(Cache, url, options.pop("from_env", True), options)
-    _unshared.warn_if_unshared(cache)
+    return _signature.construct(SiteCache, url, options.pop("from_env", True), options)
+
+
+def make_cache(settings: Mapping[str, Any], url: str | None) -> SiteCache:
+    """Returns a cache that joins only the cluster which its options name."""
+    cache = _construct(settings, url)
+    _unshared.warn_if_local(cache, _TO_SHARE)
+    return cache
+
+
+def make_site_cache(settings: Mapping[str, Any], url: str | None, site: Site | None, name: str) -> SiteCache:
+    """Returns a cache that joins the site's other caches of this name, unless its options name a cluster."""
+    cache = _construct(settings, url)
+    if site:
+        cache._join(site, name, settings)
+    _unshared.warn_if_local(cache, _TO_SHARE if site else f"set SECRET_KEY before the cache, or {_TO_SHARE}")
     return cache
 
 

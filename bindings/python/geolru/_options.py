@@ -260,6 +260,18 @@ def variable(option: str) -> str:
     return os.environ.get(f"GEOLRU_{option.upper()}", "").strip()
 
 
+def text_of(option: str, given: Mapping[str, Any], from_env: bool) -> str:
+    """Returns the text that an option gets from its variable or its argument, which is empty without both."""
+    if from_env and variable(option):
+        return variable(option)
+    value = dict(_flattened(given)).get(option)
+    return "" if value is None else os.fsdecode(_text(option, value)).strip()
+
+
+def is_true(text: str) -> bool:
+    return text.strip().lower() not in ("", "false", "no", "off", "0")
+
+
 def parse(given: Mapping[str, Any], from_env: bool, url: str | None = None,
           is_checked: bool = True) -> _core.Options:
     """Returns the options. Raises TypeError for an unknown name, and ValueError for a bad value."""

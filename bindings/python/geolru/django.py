@@ -1,18 +1,17 @@
 """A cache back end for Django.
 
-    CACHES = {"default": {
-        "BACKEND": "geolru.django.GeolruCache",
-        "LOCATION": "geolru://eu-a,eu-b/shop?region=eu-west",
-    }}
+    CACHES = {"default": {"BACKEND": "geolru.django.GeolruCache"}}
+
+The workers of a site on one host then share their cache. To use a cluster, set LOCATION to its URL, such as
+"geolru://eu-a,eu-b/shop?region=eu-west", and put its secret into GEOLRU_SECRET.
 
 OPTIONS are the arguments of geolru.Cache.from_url, or without a URL those of geolru.Cache.from_env, in either
-case. With `"from_env": False`, the `GEOLRU_` variables are ignored. A URL's fragment, or a LOCATION that is
-no URL, is a name. It tells apart caches within one cluster, and must be equal in all regions.
-The cluster's secret belongs in GEOLRU_SECRET.
+case. With `"from_env": False`, and under a test runner, the `GEOLRU_` variables are ignored. A URL's
+fragment, or a LOCATION that is no URL, is a name. It tells apart caches within one cluster, and must be equal
+in all regions.
 """
 import asyncio
 import copy
-import os
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -23,16 +22,21 @@ from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache  # type: 
 from django.core.exceptions import ImproperlyConfigured  # type: ignore
 from django.utils.module_loading import import_string  # type: ignore
 
-from . import _backend, _core, _namespaces
+from . import _backend, _django_settings, _namespaces
 from ._cache import Cache
 from ._decisions import Steps
+from ._django_settings import Params, location_of, may_share_cluster, name_of, options_of, url_of
 from ._loads._terms import bare
 from ._process import logger
 from ._replica import MISSING
+from ._sites import SiteCache
 
 _ADDRESS = re.compile(r"://|^unix:|\.sock$|^localhost$|^\d+(\.\d+){3}$|^(\[.*\]|[\w.-]*):\d{2,5}(/\d+)?$")
 
-_caches: dict[str, Cache] = {}
+# The engine `cached_db` has a longer prefix, and sets sessions that the cache does not hold.
+_KEY_OF_CACHE_ENGINE = re.compile(r"django\.contrib\.sessions\.cache(?!d_db).{32}")
+
+_caches: dict[str, SiteCache] = {}
 
 session_prefixes = {"django.contrib.sessions.cache"}
 """The keys of sessions that are stored only in the cache begin with one of these."""
@@ -44,70 +48,53 @@ def _is_session(key: Any) -> bool:
             and not key.startswith("django.contrib.sessions.cached_db"))
 
 
+def _is_saved_by_cache_engine(key: Any) -> bool:
+    """Django's cache engine creates a session with `add`, and sets only one that it has just read."""
+    return isinstance(key, str) and _KEY_OF_CACHE_ENGINE.fullmatch(key) is not None
+
+
 def _counted(key: Any, result: Any) -> Any:
     if result is MISSING:
         raise ValueError(f"Key '{key}' not found")
     return result
 
 
-def _location_of(params: Mapping[str, Any]) -> str:
-    """LOCATION may be a list of servers."""
-    location = params.get("LOCATION") or ()
-    return ",".join(str(each).strip() for each in ([location] if isinstance(location, str) else location))
+def _alias_of(params: Params) -> str:
+    """Django does not tell a back end its alias. Aliases with equal settings get that of the first."""
+    return next((alias for alias, other in _configured().items()
+                 if (location_of(other), options_of(other)) == (location_of(params), options_of(params))), "")
 
 
-def _names_in_url(params: Mapping[str, Any]) -> tuple[str, bytes] | None:
-    """Returns the cluster and the fragment, if LOCATION is a worker's URL."""
-    return _core.names_in_url(os.fsencode(_location_of(params)))
+def _make_cache(params: Params, is_under_test: bool) -> SiteCache:
+    if is_under_test:
+        return _backend.make_cache(options_of(params) | {"from_env": False}, url_of(params))
+    name = _namespaces.tag_of("django", name_of(params) or _alias_of(params))
+    return _backend.make_site_cache(options_of(params), url_of(params), _django_settings.site(), name)
 
 
-def _url_of(params: Mapping[str, Any]) -> str | None:
-    return _location_of(params) if _names_in_url(params) else None
-
-
-def _name_of(params: Mapping[str, Any]) -> str:
-    """Returns the name of the entries that `clear` removes."""
-    names = _names_in_url(params)
-    return names[1].decode(errors="replace") if names else _location_of(params)
-
-
-def _may_share_cluster(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
-    """Ignores the variables, so that all regions come to the same answer."""
-    def cluster_of(params: Mapping[str, Any]) -> Any:
-        names = _names_in_url(params)
-        return _options_of(params).get("cluster", names and names[0] or None)
-
-    clusters = {cluster_of(one), cluster_of(other)}
-    return len(clusters) == 1 or None in clusters and bool(_url_of(one) or _url_of(other))
-
-
-def _options_of(params: Mapping[str, Any]) -> dict[str, Any]:
-    options = {name.lower(): value for name, value in (params.get("OPTIONS") or {}).items()}
-    options.pop("cull_frequency", None)
-    if "max_entries" in options:
-        options["capacity_entries"] = options.pop("max_entries")
-    return options
-
-
-def _shared_cache(location: str, url: str | None, options: Mapping[str, Any]) -> Cache:
+def _shared_cache(params: Params, is_under_test: bool) -> SiteCache:
     """Returns the one Cache for these settings, since Django makes a back end for each thread and task."""
-    identity = repr((location, sorted(options.items())))
+    identity = repr((location_of(params), sorted(options_of(params).items()), is_under_test))
     if identity not in _caches:
-        made = _backend.make_cache(options, url)
-        is_first = _caches.setdefault(identity, made) is made
-        if is_first and not url and any(_ADDRESS.search(name.strip()) for name in re.split("[,;]", location)):
-            # The LOCATION may hold a password, so the warning names the cache instead.
-            aliases = [alias for alias, params in _configured().items() if _location_of(params) == location]
-            logger.warning("The LOCATION of %s looks like an address, but geolru takes it as a name, and "
-                           "connects to nothing there. To join others, use a URL that begins with "
-                           "geolru://, or set `listen` and `seeds` in OPTIONS",
-                           f"CACHES[{aliases[0]!r}]" if aliases else "a cache")
+        made = _make_cache(params, is_under_test)
+        if _caches.setdefault(identity, made) is made:
+            _warn_if_address(params)
     return _caches[identity]
 
 
-def _configured() -> dict[str, Mapping[str, Any]]:
+def _warn_if_address(params: Params) -> None:
+    names = re.split("[,;]", location_of(params))
+    if not url_of(params) and any(_ADDRESS.search(name.strip()) for name in names):
+        alias = _alias_of(params)  # The LOCATION may hold a password, so the warning names the cache instead.
+        logger.warning("The LOCATION of %s looks like an address, but geolru takes it as a name, and "
+                       "connects to nothing there. To join others, use a URL that begins with "
+                       "geolru://, or set `listen` and `seeds` in OPTIONS",
+                       f"CACHES[{alias!r}]" if alias else "a cache")
+
+
+def _configured() -> dict[str, Params]:
     """Returns the entries of CACHES that use this back end, or a subclass."""
-    def is_ours(params: Mapping[str, Any]) -> bool:
+    def is_ours(params: Params) -> bool:
         try:
             return issubclass(import_string(params["BACKEND"]), GeolruCache)
         except (ImportError, KeyError, TypeError):  # Django reports that when the cache is used.
@@ -124,27 +111,44 @@ def make_configured_caches() -> None:
 
 
 class GeolruCache(BaseCache):  # type: ignore
-    """`add` and `incr` are atomic within a healthy region. `cache` is the underlying geolru.Cache."""
+    """`add` and `incr` are atomic within a healthy region."""
 
-    def __init__(self, location: str, params: Mapping[str, Any]) -> None:
+    def __init__(self, location: str, params: Params) -> None:
         super().__init__(params)
-        params = {**params, "LOCATION": location}
-        self._location, url = _name_of(params), _url_of(params)
+        self._params = {**params, "LOCATION": location}
+        self._connect()
+
+    def _connect(self) -> None:
+        params, name = self._params, name_of(self._params)
+        is_under_test = _django_settings.is_under_test()
         try:
-            self.cache = _shared_cache(_location_of(params), url, _options_of(params))
+            cache = _shared_cache(params, is_under_test)
         except (TypeError, ValueError) as error:
-            settings_at_fault = "LOCATION or OPTIONS" if url else "OPTIONS"
+            settings_at_fault = "LOCATION or OPTIONS" if url_of(params) else "OPTIONS"
             raise ImproperlyConfigured(f"{settings_at_fault} of the cache: {error}") from error
-        has_rivals = any(
-            _name_of(other) != self._location and other.get("KEY_PREFIX", "") == self.key_prefix
-            and _may_share_cluster(other, params)
+        has_rivals = not cache._has_own_cluster and any(
+            name_of(other) != name and other.get("KEY_PREFIX", "") == self.key_prefix
+            and may_share_cluster(other, params)
             for other in _configured().values())
-        self._entries = _backend.Backend(self.cache, _namespaces.tag_of("django", self._location), has_rivals)
+        self._connected = _backend.Backend(cache, _namespaces.tag_of("django", name), has_rivals)
+        self._is_under_test = is_under_test
+
+    @property
+    def _entries(self) -> _backend.Backend:
+        """A back end that was made before a test runner started leaves the live cache at its next call."""
+        if not self._is_under_test and _django_settings.has_test_environment():
+            self._connect()
+        return self._connected
+
+    @property
+    def cache(self) -> Cache:
+        """The underlying geolru.Cache."""
+        return self._entries._cache
 
     def _for_sessions(self) -> "GeolruCache":
         """See `Backend.for_sessions`."""
         twin = copy.copy(self)
-        twin._entries = self._entries.for_sessions()
+        twin._connected = twin._entries.for_sessions()
         for name in vars(self):
             # Tracing tools replace an instance's methods with wrappers, which would call the original.
             if callable(getattr(type(self), name, None)):
@@ -208,11 +212,18 @@ class GeolruCache(BaseCache):  # type: ignore
         return bool(await self._entries.arun(self._entries.get_many([self._key(key, version)])))
 
     def set(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> None:
-        self.set_many({key: value}, timeout, version)
+        """A session is only replaced, so that its save loses to a concurrent logout."""
+        if _is_saved_by_cache_engine(key):
+            self.replace(key, value, timeout, version)
+        else:
+            self.set_many({key: value}, timeout, version)
 
     async def aset(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
                    version: int | None = None) -> None:
-        await self.aset_many({key: value}, timeout, version)
+        if _is_saved_by_cache_engine(key):
+            await self.areplace(key, value, timeout, version)
+        else:
+            await self.aset_many({key: value}, timeout, version)
 
     def _set_many(self, data: Mapping[Any, Any], timeout: Any, version: int | None) -> Steps[list[Any]]:
         entries = {self._key(key, version): value for key, value in data.items()}

@@ -1,15 +1,14 @@
-"""A session engine for Django whose saves lose to a concurrent logout.
+"""A session engine for Django that never takes an outage for a logout.
 
     SESSION_ENGINE = "geolru.django_sessions"
 
-Django's cache engine reads a session and then sets it, so a request that races with a logout brings the
-session back. This engine uses the same keys and values, so a change of engine keeps all sessions.
-
-A save can still undo a logout that a partition delays by more than about `max_ttl` / 16, or that follows
-the session's creation within 2 ms, or within `max_drift` if clocks differ.
-
 A session cannot be loaded again, so a miss ends it. This engine therefore fetches from all regions. If
 nobody answers within 5 s, it raises geolru.Unreachable, so Django answers 500 and keeps the cookie.
+
+The keys and values are those of Django's cache engine, so a change of engine keeps all sessions. With either
+engine, a save loses to a concurrent logout. It can still undo a logout that a partition delays by more than
+about `max_ttl` / 16, or that follows the session's creation within 2 ms, or within `max_drift` if clocks
+differ.
 """
 from typing import Any
 

@@ -22,7 +22,7 @@ from dogpile.cache.api import NO_VALUE, BytesBackend  # type: ignore
 from . import _backend
 from ._cache import Cache
 from ._decisions import Unreachable
-from ._options import Duration, milliseconds
+from ._options import Duration, is_true, milliseconds
 from ._process import logger
 
 _PAUSE_MIN, _PAUSE_MAX = 0.002, 0.05
@@ -33,7 +33,7 @@ _caches_locks: dict[int, threading.Lock] = {}  # By process id, since a fork may
 
 def _shared_cache(options: dict[str, Any]) -> Cache:
     if isinstance(from_env := options.get("from_env"), str):  # A configuration file has only text.
-        options["from_env"] = from_env.strip().lower() not in ("false", "no", "off", "0")
+        options["from_env"] = is_true(from_env)
     identity = repr(sorted(options.items()))
     with _caches_locks.setdefault(os.getpid(), threading.Lock()):
         if identity not in _caches:

@@ -4,31 +4,50 @@
     import flask_caching
 
     app = flask.Flask(__name__)
-    cache = flask_caching.Cache(app, config={
-        "CACHE_TYPE": "geolru.flask.GeolruCache",
-        "CACHE_GEOLRU_URL": "geolru://eu-a,eu-b/shop?region=eu-west",
-    })
+    app.config.from_prefixed_env()  # Reads FLASK_SECRET_KEY.
+    cache = flask_caching.Cache(app, config={"CACHE_TYPE": "geolru.flask.GeolruCache"})
+
+The workers of a site on one host then share their cache. To use a cluster, set CACHE_GEOLRU_URL to its URL,
+such as "geolru://eu-a,eu-b/shop?region=eu-west", and put its secret into GEOLRU_SECRET.
 
 CACHE_OPTIONS are the arguments of geolru.Cache.from_url, or without a URL those of geolru.Cache.from_env.
 With `"from_env": False`, the `GEOLRU_` variables are ignored.
 Other options, such as those left over from Redis, are logged and ignored.
-The cluster's secret belongs in GEOLRU_SECRET.
 """
 import datetime
+import os
+import re
 from collections.abc import Mapping
 from typing import Any
 
 from flask_caching.backends.base import BaseCache  # type: ignore
 
 from . import _backend, _namespaces, _options
+from ._cache import Cache
 from ._process import logger
 from ._replica import MISSING
+from ._sites import Site
 
 Timeout = float | datetime.timedelta | None
 
 _PYTHON_OPTIONS = ("clock", "codec", "from_env", "loader", "log", "tls")
 # Flask-Caching passes these to every back end.
 _COMMON_OPTIONS = ("ignore_delete_many_errors", "ignore_errors")
+
+# SQLAlchemy's URLs, in which a password may have characters that `urllib.parse` takes for delimiters.
+_DATABASE_URL = re.compile(r"(?P<dialect>\w+)[^:]*://([^:/]*(:[^@]*)?@)?(?P<host>\[.*?\]|[^/:?]*)[^/?]*"
+                           r"/?(?P<name>[^?]*)")
+
+
+def _site_of(app: Any, config: Mapping[str, Any]) -> Site | None:
+    """Returns None without a SECRET_KEY, and for an application under test, which must not join its site."""
+    if not config.get("SECRET_KEY") or config.get("TESTING"):
+        return None
+    url = _DATABASE_URL.match(str(config.get("SQLALCHEMY_DATABASE_URI") or ""))
+    host, name = url.group("host", "name") if url else ("", "")
+    if url and url["dialect"] == "sqlite":  # Flask-SQLAlchemy looks for the file in the instance folder.
+        name = os.path.realpath(os.path.join(getattr(app, "instance_path", ""), name))
+    return Site(config["SECRET_KEY"], host, name)
 
 
 def _known(options: Mapping[str, Any]) -> dict[str, Any]:
@@ -43,18 +62,19 @@ class GeolruCache(BaseCache):  # type: ignore
     """`add` and `inc` are atomic within a healthy region. `cache` is the underlying geolru.Cache."""
 
     def __init__(self, default_timeout: int = 300, key_prefix: str = "", geolru_url: str | None = None,
-                 **options: Any) -> None:
+                 *, _site: Site | None = None, **options: Any) -> None:
         super().__init__(default_timeout=default_timeout)  # type: ignore
         self._prefix = key_prefix
-        self.cache = _backend.make_cache(_known(options), geolru_url or None)
-        self._entries = _backend.Backend(self.cache, _namespaces.tag_of("flask", key_prefix))
+        namespace = _namespaces.tag_of("flask", key_prefix)
+        self.cache: Cache = _backend.make_site_cache(_known(options), geolru_url or None, _site, namespace)
+        self._entries = _backend.Backend(self.cache, namespace)
 
     @classmethod
     def factory(cls, app: Any, config: Mapping[str, Any], args: list[Any],
                 kwargs: Mapping[str, Any]) -> "GeolruCache":
         options: dict[str, Any] = {"key_prefix": config.get("CACHE_KEY_PREFIX") or "",
                                    "geolru_url": config.get("CACHE_GEOLRU_URL"), **kwargs}
-        return cls(*args, **options)
+        return cls(*args, _site=_site_of(app, config), **options)
 
     def _key(self, key: Any) -> str:
         return f"{self._prefix}{key}"
