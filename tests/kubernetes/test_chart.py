@@ -67,6 +67,21 @@ def test_a_harmless_value_is_rendered(values, text):
     assert text in render(values)
 
 
+def test_the_chart_guesses_no_list_that_changes_a_command_and_its_notes_give_the_lines():
+    def notes(values):
+        command = ["helm", "install", "shop", CHART, *REQUIRED.split(), "--dry-run=client", "-f", "-"]
+        return subprocess.check_output(command, input=values, text=True).partition("NOTES:")[2]
+
+    def lists(values):
+        return set(re.findall(r"GEOLRU_(\w+)_KEYS", render(values)))
+
+    lines = re.findall(r"(?m)^  \w+_keys: .*\n", notes(""))
+    assert lists("") == {"KEPT"}
+    assert lines == ['  database_keys: ["row:"]\n', '  session_keys: ["session:"]\n']
+    restored = "settings:\n" + "".join(lines)
+    assert lists(restored) == {"KEPT", "DATABASE", "SESSION"} and "_keys" not in notes(restored)
+
+
 def test_fullname_override_replaces_the_release_name_everywhere():
     values = "seedService: {enabled: true}"
     assert render(f"{values}\nfullnameOverride: carts") == render(values, "carts") != render(values)
@@ -124,7 +139,7 @@ def test_the_small_service_of_the_manual_requests_little_and_stays_within_that_w
     for name in "abc":
         plane.add_node(name, f"zone-{name}")
     values = plane.folder / "small.yaml"
-    values.write_text(re.search(r"```yaml\n(.*?)```", PAGE.read_text("utf-8"), re.S)[1])
+    values.write_text(re.search(r"```yaml\n(capacity.*?)```", PAGE.read_text("utf-8"), re.S)[1])
     plane.run(f"helm install search {CHART} {REQUIRED} -f {values}")
     kubelet = Kubelet(plane, f"search-members.{NAMESPACE}.svc")
     eventually(kubelet.step, "three ready pods")

@@ -40,7 +40,8 @@ settings:
   copies: 2
   max_ttl: 14d
   source_lag: 1s
-  database_keys: ["row:"]
-  session_keys: ["session:"]
-  kept_keys: ["session:", "lock:"]
+  kept_keys: ["session:", "lock:"]  # Other keys do not evict these.
+  # These lists change what a SET after a DEL does, so set them only to your application's own prefixes.
+  # database_keys: ["row:"]
+  # session_keys: ["session:"]
   sentinel_name: cache
