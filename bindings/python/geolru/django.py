@@ -116,10 +116,11 @@ class GeolruCache(BaseCache):  # type: ignore
     def __init__(self, location: str, params: Params) -> None:
         super().__init__(params)
         self._params = {**params, "LOCATION": location}
+        self._location = name_of(self._params)
         self._connect()
 
     def _connect(self) -> None:
-        params, name = self._params, name_of(self._params)
+        params, name = self._params, self._location
         is_under_test = _django_settings.is_under_test()
         try:
             cache = _shared_cache(params, is_under_test)
