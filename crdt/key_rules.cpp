@@ -42,7 +42,8 @@ bool KeyRules::add(const std::string& prefix, KeyRule rule) {
     }
   }
   items_.emplace_back(prefix, rule);
-  (rule == KeyRule::none ? keeps_any_ : has_rules_) = true;
+  (rule == KeyRule::none ? has_kept_ : has_rules_) = true;
+  has_sessions_ = has_sessions_ || rule == KeyRule::session;
   index_heads();
   return true;
 }

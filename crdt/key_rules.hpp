@@ -32,6 +32,16 @@ inline constexpr std::string_view cell_prefix{"\0count\0", 7};
   return is_counter_cell(key) ? key.substr(key.find('\0', cell_prefix.size()) + 1) : key;
 }
 
+/// Returns true for a session of Django's engine `cache`, whatever precedes that engine's prefix. The session's id has
+/// 32 characters. In a spare key of the Python back end, "@" and 12 digits follow.
+[[nodiscard]] inline bool is_django_session(std::string_view key) {
+  constexpr std::string_view engine = "django.contrib.sessions.cache";
+  constexpr std::size_t size = engine.size() + 32, suffix = 13;
+  if (key.size() < size) return false;
+  if (key.size() >= size + suffix && key[key.size() - suffix] == '@') key.remove_suffix(suffix);
+  return std::memcmp(key.data() + key.size() - size, engine.data(), engine.size()) == 0;
+}
+
 /// The three lists of prefixes in one table. A key has the rule of the longest prefix that has one, and is kept
 /// if any kept prefix matches. Each row repeats what it inherits from shorter prefixes, so one look-up finds both.
 class KeyRules {
@@ -49,7 +59,8 @@ class KeyRules {
   bool add(const std::string& prefix, KeyRule rule);
   /// Returns true if no prefix has a rule.
   [[nodiscard]] bool empty() const { return !has_rules_; }
-  [[nodiscard]] bool keeps_any() const { return keeps_any_; }
+  /// Returns true if a list names kept keys.
+  [[nodiscard]] bool keeps_any() const { return has_kept_ || (has_sessions_ && keeps_sessions); }
   [[nodiscard]] const std::vector<Item>& items() const { return items_; }
   [[nodiscard]] const std::map<std::string, Row, std::less<>>& rows() const { return rows_; }
 
@@ -61,8 +72,16 @@ class KeyRules {
   }
   [[nodiscard]] KeyRule of(std::string_view key) const;
   [[nodiscard]] bool keeps(std::string_view key) const {
-    const Row* const row = keeps_any_ ? find(key) : nullptr;
-    return row != nullptr && row->is_kept;
+    return keeps(key, keeps_any() ? find(key) : nullptr);
+  }
+  /// `row` is the result of `find(key)`.
+  [[nodiscard]] bool keeps(std::string_view key, const Row* row) const {
+    const bool is_listed =
+        row != nullptr && (row->is_kept || (row->rule == KeyRule::session && keeps_sessions));
+    return is_listed || keeps_unlisted(key);
+  }
+  [[nodiscard]] bool keeps_unlisted(std::string_view key) const {
+    return is_django_session(key) && keeps_sessions;
   }
   /// Returns true if a false miss of the key would end a session or free a lock.
   [[nodiscard]] bool is_precious(std::string_view key) const {
@@ -71,6 +90,8 @@ class KeyRules {
   /// Identifies the lists. It is 0 if they are empty.
   [[nodiscard]] std::uint64_t fingerprint() const;
 
+  /// Keeps the keys with the rule for sessions, and Django's sessions. A follower has only copies, and keeps none.
+  bool keeps_sessions = false;
   /// By this long after a commit, every replica has it, and every node has its erase.
   Ms period = write_late_after;
   /// Returns for how long the rules need a tombstone after it has arrived.
@@ -91,7 +112,7 @@ class KeyRules {
   std::array<bool, 256> has_head_{};  // By the hash of a prefix's head.
   std::vector<Item> items_;
   std::map<std::string, Row, std::less<>> rows_;
-  bool has_rules_ = false, keeps_any_ = false;
+  bool has_rules_ = false, has_kept_ = false, has_sessions_ = false;
 };
 
 /// What a node knows of a key that is about to be set.

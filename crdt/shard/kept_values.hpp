@@ -28,6 +28,9 @@ class KeptBudget {
   [[nodiscard]] bool protects() const {
     return entries() != 0 && bytes() <= bytes_max_ && entries() <= entries_max_;
   }
+  void note_use() { is_used_.store(true, std::memory_order_relaxed); }
+  /// Returns true once a shard has prepared for kept values.
+  [[nodiscard]] bool is_used() const { return is_used_.load(std::memory_order_relaxed); }
   [[nodiscard]] std::size_t percent() const {
     return std::max(bytes() * 100 / std::max<std::size_t>(bytes_max_, 1),
                     entries() * 100 / std::max<std::size_t>(entries_max_, 1));
@@ -36,6 +39,7 @@ class KeptBudget {
  private:
   const std::size_t bytes_max_, entries_max_;
   std::atomic<std::size_t> bytes_{0}, entries_{0};
+  std::atomic<bool> is_used_{false};
 };
 
 /// Millions of small sessions may lie between a few large pages, and each look at an entry costs a cache miss.
@@ -53,7 +57,9 @@ class KeptValues {
 
   /// Must be called before `on_put`. Throws std::bad_alloc.
   void prepare() {
-    if (skipped_.empty()) skipped_.resize(index_.groups());
+    if (!skipped_.empty()) return;
+    skipped_.resize(index_.groups());
+    budget_.note_use();
   }
   void on_put(const Index::Cell& cell, bool is_kept) {
     cell.block()->set_kept(is_kept);

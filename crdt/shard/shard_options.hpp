@@ -15,7 +15,8 @@ namespace geolru::crdt {
 struct StubBudget {
   std::size_t bytes = 0;  ///< Above this size, the oldest stubs that have reached `age_min` are forgotten.
   std::size_t bytes_hard = 0;  ///< Above this size, the oldest stubs are forgotten whatever their age.
-  std::size_t count = ~std::size_t{0};  ///< Like `bytes`, but limits the number of stubs.
+  std::size_t bytes_hard_beside_kept = 0;  ///< Replaces `bytes_hard` once the shard keeps values.
+  std::size_t count = ~std::size_t{0};     ///< Like `bytes`, but limits the number of stubs.
   Ms age_min{};
   std::size_t fingerprint_bytes = 0;  ///< The size of the filter of EvictionFingerprints, while there is one.
 
@@ -45,10 +46,12 @@ struct ShardOptions {
   Placement placement{0};
   std::size_t check_interval = 0;   ///< Bytes that are written between two checks for compaction.
   std::size_t displaced_bytes = 0;  ///< Size of the table of DisplacedWrites.
-  const KeyRules* lists = nullptr;  ///< Null if all lists of keys are empty.
+  const KeyRules* rules = nullptr;
+  /// Equals `rules`, but is null while all lists of keys are empty and the shard keeps no values.
+  const KeyRules* lists = nullptr;
+  bool keeps_any = false;  ///< A list names kept keys, or the shard has stored a kept value.
 
   [[nodiscard]] bool is_replicated() const { return ring_events != 0; }
-  [[nodiscard]] bool keeps_any() const { return lists != nullptr && lists->keeps_any(); }
   [[nodiscard]] KeyHash hash_of(const Block& block) const { return hash_key(block.key(), hash_seed); }
   [[nodiscard]] Place place_of(const Block& block) const { return placement.place_of(hash_of(block)); }
   [[nodiscard]] bool is_past_retention(Hlc stamp, WallMs now) const { return stamp.ms() + retention <= now; }

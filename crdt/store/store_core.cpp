@@ -48,11 +48,11 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
   const std::size_t rings = shards * ring_events_for(options, shards) * sizeof(ChangeRing::Event);
   // Young stubs may take half of the bytes: beyond that the cache would hold nothing else for a while.
   // Kept values may take the same, so beside them the stubs get a quarter.
-  const std::size_t young = (options.capacity_bytes - std::min(rings, options.capacity_bytes)) /
-                            (options.key_rules.keeps_any() ? 4 : 2);
+  const std::size_t room = (options.capacity_bytes - std::min(rings, options.capacity_bytes)) / shards;
   StubBudget budget{
       .bytes = options.capacity_bytes / share / shards,
-      .bytes_hard = std::max(young / shards, stub_bytes_min),
+      .bytes_hard = std::max(room / (options.key_rules.keeps_any() ? 4 : 2), stub_bytes_min),
+      .bytes_hard_beside_kept = std::max(room / 4, stub_bytes_min),
       .age_min = options.replicated ? options.stub_age_min : Ms{0},
       .fingerprint_bytes = options.replicated ? options.capacity_bytes / fingerprints_share / shards : 0};
   if (options.stub_slots) {
@@ -107,16 +107,20 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
                            .placement = placement_,
                            .check_interval = options.capacity_bytes / check_interval_share / count,
                            .displaced_bytes = options.capacity_bytes / displaced_table_share / count,
-                           .lists = options.key_rules.items().empty() ? nullptr : &options_.key_rules};
+                           .rules = &options_.key_rules,
+                           .lists = options.key_rules.items().empty() ? nullptr : &options_.key_rules,
+                           .keeps_any = options.key_rules.keeps_any()};
   for (std::size_t i = 0; i < count; ++i) {
     shards_.push_back(
         std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_, erased_tags_, *unowned_budget_));
     sizes_.empty += shards_.back()->bytes() + events * sizeof(ChangeRing::Event);
   }
   bytes_ = sizes_.empty;
+  const bool may_keep = shard.keeps_any || options.key_rules.keeps_sessions;
+  const std::size_t young_max = may_keep ? shard.stubs.bytes_hard_beside_kept : shard.stubs.bytes_hard;
   const std::size_t stubs_max =
-      count * (std::max(shard.stubs.bytes_hard, shard.stubs.kept()) + shard.stubs.fingerprint_bytes);
-  const std::size_t kept_max = options.key_rules.keeps_any() ? options.capacity_bytes / 2 : 0;
+      count * (std::max(young_max, shard.stubs.kept()) + shard.stubs.fingerprint_bytes);
+  const std::size_t kept_max = may_keep ? options.capacity_bytes / 2 : 0;
   sizes_.sure = options.capacity_bytes - std::min(options.capacity_bytes, stubs_max + kept_max);
   for (std::size_t bytes = 1; bytes <= limits::value_bytes_max && bytes_alone(bytes) <= sizes_.sure;
        bytes *= 2)

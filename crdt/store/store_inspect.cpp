@@ -132,6 +132,10 @@ bool StoreCore::has_evicted() const { return unowned_budget_->has_evicted.load(s
 
 std::size_t StoreCore::kept_percent() const { return unowned_budget_->kept.percent(); }
 
+bool StoreCore::keeps_any() const {
+  return options_.key_rules.keeps_any() || unowned_budget_->kept.is_used();
+}
+
 std::uint64_t StoreCore::matches(std::string_view prefix) {
   const auto& rows = options_.key_rules.rows();
   std::uint64_t sum = 0;

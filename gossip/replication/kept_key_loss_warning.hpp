@@ -36,7 +36,7 @@ class KeptKeyLossWarning : Component {
   static constexpr Ms shown_for{300'000};
 
   void note(Now now, const char* cause) {
-    if (!store_.options().key_rules.keeps_any()) return;
+    if (!store_.keeps_any()) return;
     shown_until_ = now.steady + shown_for;
     cause_ = cause;
   }

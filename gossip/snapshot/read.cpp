@@ -51,10 +51,10 @@ void check_settings(FileBlockReader& in, std::string_view cluster, const crdt::S
 }
 
 /// Kept values outlast the default `snapshot_max_age`, for as long as a logout beats the saves that it has missed.
-void check_age(Ms age, const RestartOptions& restart, const crdt::StoreOptions& options) {
-  const bool spares_kept = options.key_rules.keeps_any() && restart.max_age == RestartOptions{}.max_age &&
-                           !restart.serves_unconfirmed;
-  const Ms limit = std::max(restart.max_age, spares_kept ? options.max_ttl / 16 : Ms{0});
+void check_age(Ms age, const RestartOptions& restart, Ms max_ttl, bool keeps_any) {
+  const bool spares_kept =
+      keeps_any && restart.max_age == RestartOptions{}.max_age && !restart.serves_unconfirmed;
+  const Ms limit = std::max(restart.max_age, spares_kept ? max_ttl / 16 : Ms{0});
   if (age <= limit) return;
   reject_snapshot(
       "it is too old: it was written ", age, " ago, and snapshot_max_age is ", restart.max_age,
@@ -226,7 +226,8 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const R
   const Ms age = now - take_time(in);
   Restored restored{.state = take_state(in), .age = std::max(age, Ms{0})};
   const Hlc closed = restored.state.closed;
-  check_age(age, restart, store.options());
+  const crdt::StoreOptions& options = store.options();
+  check_age(age, restart, options.max_ttl, store.keeps_any() || options.key_rules.keeps_sessions);
   restored.is_late = age > restart.max_age;
   // That peer would resync, and drop all the values that a late snapshot skips.
   if (restored.is_late && restored.state.has_outrun_peer)
@@ -249,6 +250,8 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const R
     if (selection.takes_all()) store.allow_restored_excess();
   }
   while (in.next_block()) restore_block(in, store, selection, gc_horizons, closed, now);
+  // Without a list, only the records tell whether the snapshot has kept values.
+  check_age(age, restart, options.max_ttl, store.keeps_any());
   // The neighbours may take that long to return with their own snapshots.
   store.end_restore(selection.recent_age(), now + restart.max_age);
   if (!gc_horizons.empty()) store.adopt_gc_horizons(gc_horizons);

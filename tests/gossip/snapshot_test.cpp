@@ -449,6 +449,21 @@ TEST_CASE("snapshot: beyond the default age, it yields only the kept values that
                     ContainsSubstring("too old"));
 }
 
+TEST_CASE("snapshot: without a list, it outlasts the default age only if it has a session of Django",
+          "[snapshot]") {
+  const std::string session = ":1:django.contrib.sessions.cache" + std::string(32, 'a');
+  crdt::StoreOptions options = snapshot_store();
+  options.key_rules.keeps_sessions = true;
+  crdt::Store before{options, saver}, after{options, Origin{8}}, refusing{options, Origin{8}};
+  const WallMs last = saved_at + options.max_ttl / 16;
+  before.set("page", "v", 10h, saved_at);
+  CHECK_THROWS_WITH(restore_from(snapshot_of(before), refusing, last), ContainsSubstring("too old"));
+  before.set(session, "v", 10h, saved_at);
+  CHECK(restore_from(snapshot_of(before), after, last).is_late);
+  CHECK(served_by(after, session, last) == "v");
+  CHECK(after.stats().live == 1);
+}
+
 TEST_CASE("snapshot: it is written in small pieces, whatever its size", "[snapshot]") {
   crdt::Store before{snapshot_store(0, 64 << 20), saver}, after{snapshot_store(0, 64 << 20), Origin{8}};
   for (int i = 0; i < 2'000; ++i) before.set(std::to_string(i), std::string(1'000, 'v'), 1h, saved_at);

@@ -1,5 +1,7 @@
 // kept_keys, as a program sees it. The simulator floods clusters that have kept keys.
 #include <algorithm>
+#include <format>
+#include <ranges>
 #include <string>
 
 #include "tests/lib/support.hpp"
@@ -52,6 +54,30 @@ TEST_CASE("kept: no other value evicts a kept one", "[kept]") {
   CHECK_FALSE(is_full(cache));
 }
 
+TEST_CASE("kept: Django's sessions and session_keys need no list of kept keys", "[kept]") {
+  const auto [start, end, is_kept] = GENERATE(
+      table<std::string, std::string, bool>({{":1:django.contrib.sessions.cache", "", true},
+                                             {"shop:22:django.contrib.sessions.cache", "@0123456789ab", true},
+                                             {":1:django.contrib.sessions.cached_db", "", false},
+                                             {":1:django.contrib.sessions.cache", ":lock", false},
+                                             {"login:", "", true},
+                                             {"login:row:", "", false}}));
+  Options options{.capacity_bytes = capacity};
+  if (start.starts_with("login:"))
+    options = {.capacity_bytes = capacity, .database_keys = {"login:row:"}, .session_keys = {"login:"}};
+  if (GENERATE(false, true)) options.listen = "127.0.0.1:0";
+  CAPTURE(start, end, options.listen);
+  Cache cache{options};
+  const auto key = [&](int i) { return std::format("{}{:032}{}", start, i, end); };
+  write(cache, "early:", 20'000, 8);
+  for (const char* value : {"created", "saved"}) {
+    for (int i = 0; i < 200; ++i) cache.set(key(i), value);
+  }
+  write(cache, "page:", 4'000, 4'000);
+  const auto is_held = [&](int i) { return cache.contains(key(i)); };
+  CHECK((std::ranges::count_if(std::views::iota(0, 200), is_held) == 200) == is_kept);
+}
+
 TEST_CASE("kept: beyond half of the entries, kept values take the room of older ones", "[kept]") {
   Cache cache{{.capacity_entries = 2'000, .kept_keys = {"session:"}}};
   write(cache, "page:", 2'000, 10);
@@ -70,7 +96,7 @@ TEST_CASE("kept: a counter matches by its name, and being kept shadows no rule",
   write(cache, "s:", 3, 10);
   write(cache, "page:", 1'000, 10);
   CHECK(cache.count("limit:ada", 0, 24h) == 5);
-  CHECK(held(cache, "s:", 3) == 1);
+  CHECK(held(cache, "s:", 3) == 3);
   cache.erase("s:1");
   cache.set("s:1", "late");
   CHECK_FALSE(cache.contains("s:1"));
