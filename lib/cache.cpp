@@ -138,6 +138,8 @@ WriteToken Cache::erase_tag(std::string_view tag) {
 
 crdt::Store& Inspector::store(Cache& cache) { return cache.impl_->store; }
 
+bool Inspector::confirms_writes(Cache& cache) { return cache.impl().confirms_writes; }
+
 gossip::Loop& Inspector::loop(Cache& cache) { return cache.impl_->loop; }
 
 gossip::NodeClock& Inspector::clock(Cache& cache) { return cache.impl_->clock; }

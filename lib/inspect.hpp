@@ -17,6 +17,7 @@ struct Inspector {
   [[nodiscard]] static std::vector<KindReads> reads_by_label(const Cache& cache);
   /// Returns false if the cache is closed, or was inherited by a forked child.
   [[nodiscard]] static bool is_open(const Cache& cache);
+  [[nodiscard]] static bool confirms_writes(Cache& cache);
   [[nodiscard]] static WriteToken token_of(const crdt::Stamp& stamp);
 };
 

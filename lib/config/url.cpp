@@ -108,7 +108,8 @@ UrlParts split_url(std::string_view rest) {
 }
 
 void apply_implied(Options& options) {
-  options.follow = options.confirm_writes = true;
+  options.follow = true;
+  options.confirm_writes = true;
   if (!options.log) options.log = log_to_stderr;
 }
 

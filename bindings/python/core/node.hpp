@@ -21,8 +21,10 @@ class Node {
   /// option, because it sends each write to a member, and the same request also confirms the write.
   explicit Node(Options options)
       : follows_{options.follow},
-        confirms_writes_{std::exchange(options.confirm_writes, follows_ && options.confirm_writes) &&
-                         !(options.listen.empty() && options.seeds.empty())},
+        confirms_writes_{
+            std::exchange(options.confirm_writes, follows_ && options.confirm_writes.value_or(true))
+                .value_or(follows_) &&
+            !(options.listen.empty() && options.seeds.empty())},
         cache_{without_gil([&] { return std::make_unique<Cache>(std::move(options)); })} {}
   /// Shares a member or a worker of a TestCluster. A member's confirmations wait at most for its worker's network
   /// thread, which never needs the GIL.

@@ -103,7 +103,7 @@ Ref options_summary(Options& options, Arguments) {
       .add("may_be_guest", options.follow && !options.fallback_regions.empty())
       .add("has_secrets", !options.secrets.empty())
       .add("connect_timeout", options.connect_timeout)
-      .add("confirm_writes", options.confirm_writes)
+      .add("confirm_writes", options.confirm_writes.value_or(options.follow))
       .add("refresh_after", options.refresh_after)
       .add("stale_if_error", options.stale_if_error)
       .add("empty_ttl", options.empty_ttl)
