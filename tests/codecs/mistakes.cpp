@@ -30,8 +30,13 @@ void use(geolru::Cache& cache) {
   typed.get_or_load("key", [] { return T{}; });
 }
 
+struct Named {
+  std::string_view name;
+};
+
 void mistakes(geolru::Cache& cache, geolru::TypedCache<int>& typed) {
   use<User<0>>(cache);  // error: T has no codec
+  use<Named>(cache);    // error: T is or has a pointer or a view
   use<User<1>>(cache);  // error: static std::string encode(const T&)
   use<User<2>>(cache);  // error: static std::optional<T> decode(
   // error: std::optional<std::string> load(std::string_view key)

@@ -65,6 +65,32 @@ static_assert(Encodable<Tag>);
 static_assert(!Encodable<const char*> && !Encodable<int Point::*> && !Encodable<std::nullptr_t>);
 static_assert(!Encodable<std::string_view> && !Encodable<std::span<int>> &&
               !Encodable<std::reference_wrapper<int>>);
+template <typename Field>
+struct Holder {
+  long id;
+  char name[300];
+  Field field;
+  int last;
+};
+struct Id {
+  explicit Id(int) {}
+};
+struct Derived : Holder<const char*> {};
+template <typename Field>
+constexpr bool is_plain_field = Encodable<Holder<Field>>;
+static_assert(is_plain_field<Point> && is_plain_field<Colour> && is_plain_field<std::array<Point, 9'000>> &&
+              is_plain_field<std::optional<int>> && is_plain_field<std::chrono::seconds> &&
+              is_plain_field<int[2][3]>);
+static_assert(!is_plain_field<const char*> && !is_plain_field<std::string_view> &&
+              !is_plain_field<std::span<int>> && !is_plain_field<void (*)()> && !is_plain_field<int* [2]> &&
+              !is_plain_field<std::array<int*, 2>> && !is_plain_field<std::optional<std::string_view>>);
+static_assert(!is_plain_field<Holder<Holder<std::string_view>>> && !is_plain_field<Derived>);
+struct Required {
+  int first;
+  Id id;
+  std::reference_wrapper<int> last;
+};
+static_assert(!Encodable<Required> && Encodable<Id> && is_plain_field<Id>);
 static_assert(!Encodable<std::unique_ptr<int>> && !Encodable<std::vector<int>> && !Encodable<int&>);
 
 TEST_CASE("typed: what was set comes back as it was", "[lib]") {

@@ -16,6 +16,7 @@
 #include <type_traits>
 #include <vector>
 
+#include <geolru/pointer_fields.hpp>
 #include <geolru/standard.hpp>
 
 namespace geolru {
@@ -54,12 +55,11 @@ concept HasDecode = requires(std::span<const std::byte> bytes) {
 template <typename T>
 concept Encodable = std::movable<T> && detail::HasEncode<T> && detail::HasDecode<T>;
 
-/// A type whose memory is its value: trivially copyable and neither a pointer nor a view of something
-/// elsewhere. Pointers inside of structs cannot be seen from here; they mean nothing in another process.
+/// A type whose memory is its value: trivially copyable, and neither a pointer nor a view, which mean nothing in
+/// another process. An aggregate may have none among its fields either, at any depth.
 template <typename T>
-concept PlainValue = std::is_trivially_copyable_v<T> && std::is_object_v<T> && !std::is_pointer_v<T> &&
-                     !std::is_member_pointer_v<T> && !std::is_null_pointer_v<T> && !std::is_const_v<T> &&
-                     !std::ranges::view<T> && std::same_as<std::unwrap_reference_t<T>, T>;
+concept PlainValue = std::is_trivially_copyable_v<T> && std::is_object_v<T> && !std::is_const_v<T> &&
+                     !std::ranges::view<T> && !detail::points_elsewhere<T>();
 
 /// The memory of the value: the whole cluster needs the same byte order and layout. Other sizes, and bytes
 /// that are no bool, are no T. Padding is sent as zeros where the compiler can clear it.

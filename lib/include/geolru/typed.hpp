@@ -50,8 +50,12 @@ template <typename T>
 class TypedCache : public TypedAtomicCalls<T> {
   static_assert(std::movable<T>,
                 "geolru: TypedCache<T> needs a T that is movable, and not const or a reference");
+  static_assert(!std::movable<T> || detail::HasCodec<T> || !detail::points_elsewhere<T>(),
+                "geolru: T is or has a pointer or a view, which means nothing in another process; store the "
+                "data itself, "
+                "and specialise geolru::Codec<T>, or include json.hpp, protobuf.hpp or capnp.hpp");
   static_assert(
-      !std::movable<T> || detail::HasCodec<T>,
+      !std::movable<T> || detail::HasCodec<T> || detail::points_elsewhere<T>(),
       "geolru: T has no codec; specialise geolru::Codec<T>, or include json.hpp, protobuf.hpp or vector.hpp");
   static_assert(!detail::HasCodec<T> || detail::HasEncode<T>,
                 "geolru: Codec<T> needs `static std::string encode(const T&)`, or another type of bytes");
