@@ -1,4 +1,5 @@
 // tests/lib/convenience_test.cpp – the short forms of calls: TTLs, lists, ranges, and other shapes of loaders.
+#include <format>
 #include <list>
 #include <map>
 #include <mutex>
@@ -39,6 +40,14 @@ void on_both(Test test) {
 }
 
 }  // namespace
+
+TEST_CASE("std::format takes values, explanations and tokens", "[lib]") {
+  Cache cache;
+  const WriteToken token = cache.set("key", "Ada");
+  const Why why = cache.why("key");
+  CHECK(std::format("[{:>5}]", *cache.get("key")) == "[  Ada]");
+  CHECK(std::format("{} {}", token, why) == token.to_string() + " " + to_string(why));
+}
 
 TEST_CASE("convenience: a duration is a TTL, and braces still mean options", "[lib]") {
   on_both([](auto& cache) {

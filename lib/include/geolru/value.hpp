@@ -12,6 +12,10 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
+#include <version>
+#ifdef __cpp_lib_format
+#include <format>
+#endif
 
 #include <geolru/export.hpp>
 #include <geolru/standard.hpp>
@@ -140,3 +144,13 @@ class GEOLRU_API Value {
 };
 
 }  // namespace geolru
+
+#ifdef __cpp_lib_format
+/// Formats the bytes like a string.
+template <>
+struct std::formatter<geolru::Value> : std::formatter<std::string_view> {
+  auto format(const geolru::Value& value, auto& context) const {
+    return std::formatter<std::string_view>::format(value.view(), context);
+  }
+};
+#endif

@@ -4,6 +4,10 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <version>
+#ifdef __cpp_lib_format
+#include <format>
+#endif
 
 #include <geolru/export.hpp>
 
@@ -73,3 +77,13 @@ struct Why {
 [[nodiscard]] GEOLRU_API std::string to_string(const Why& why);
 
 }  // namespace geolru
+
+#ifdef __cpp_lib_format
+/// Formats the text of `to_string` like a string.
+template <>
+struct std::formatter<geolru::Why> : std::formatter<std::string_view> {
+  auto format(const geolru::Why& why, auto& context) const {
+    return std::formatter<std::string_view>::format(geolru::to_string(why), context);
+  }
+};
+#endif

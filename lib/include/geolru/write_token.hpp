@@ -6,6 +6,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <version>
+#ifdef __cpp_lib_format
+#include <format>
+#endif
 
 #include <geolru/export.hpp>
 #include <geolru/standard.hpp>
@@ -36,3 +40,13 @@ class WriteToken {
 };
 
 }  // namespace geolru
+
+#ifdef __cpp_lib_format
+/// Formats the text of `to_string` like a string.
+template <>
+struct std::formatter<geolru::WriteToken> : std::formatter<std::string_view> {
+  auto format(const geolru::WriteToken& token, auto& context) const {
+    return std::formatter<std::string_view>::format(token.to_string(), context);
+  }
+};
+#endif
