@@ -95,6 +95,8 @@ void Cache::load_async(std::string_view key, AsyncLoader loader, LoadCallback do
                        const Value* rejected, bool* hit) {
   impl().load_async({key, std::move(loader), std::move(options), RefreshMode::background, rejected}, hit,
                     [then = std::move(done)](LoadReport report) {
+                      if (report.outcome == LoadReport::Outcome::timed_out)
+                        report.error = std::make_exception_ptr(TimedOut{});
                       deliver(then, std::move(report.value), std::move(report.error));
                     });
 }

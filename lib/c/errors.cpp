@@ -8,6 +8,8 @@
 #include <system_error>
 #include <utility>
 
+#include <geolru/timed_out.hpp>
+
 namespace geolru::c_api {
 namespace {
 
@@ -44,6 +46,8 @@ geolru_status fail(const std::exception_ptr& error) noexcept {
     std::rethrow_exception(error);
   } catch (const CallbackError& caught) {
     return fail(GEOLRU_ERROR_CALLBACK, caught.what());
+  } catch (const TimedOut& caught) {
+    return fail(GEOLRU_ERROR_LOAD_TIMEOUT, caught.what());
   } catch (const std::invalid_argument& caught) {
     return fail(GEOLRU_ERROR_ARGUMENT, caught.what());
   } catch (const std::length_error& caught) {

@@ -40,7 +40,9 @@ enum {
   GEOLRU_ERROR_TIMEOUT = 8,    ///< The awaited condition did not come true in time.
   GEOLRU_ERROR_OTHER = 9,
   GEOLRU_ERROR_UNREACHABLE = 10,  ///< Nobody answered a checked fetch, or took an atomic call.
-  GEOLRU_ERROR_UNKNOWN = 11       ///< The decider did not answer, so the call may have taken effect.
+  GEOLRU_ERROR_UNKNOWN = 11,      ///< The decider did not answer, so the call may have taken effect.
+  GEOLRU_ERROR_LOAD_TIMEOUT =
+      12  ///< Another caller's loader has outlasted "wait_at_most". The key may have a value.
 };
 
 /// Returns the text of this thread's last error; never NULL. It is valid until the thread's next call that

@@ -47,6 +47,7 @@ class AsyncBatchLoad final : public LoadPromise::Receiver,
     if (until && !(batch_->sharer() != nullptr && has_caller_left())) return sleep_until(*until);
     has_result_ = batch_->led().empty();
     if (!has_result_) call_source();
+    if (has_result_ && batch_->has_timed_out()) throw TimedOut{};
     return finished;
   }
 

@@ -33,6 +33,7 @@ Poll BatchLoad::advance(Flights::Sharing sharing) {
       KeyLoad& load = *loads_[shared_];
       if (const Poll until = load.shares() ? load.share() : finished) return until;
       if (load.error()) std::rethrow_exception(load.error());
+      has_timed_out_ = has_timed_out_ || load.has_timed_out();
     }
     std::erase_if(loads_, [](const auto& load) { return !load->must_join(); });
     joined_ = shared_ = 0;

@@ -41,6 +41,8 @@ class BatchLoad {
   [[nodiscard]] KeyLoad* sharer() const {
     return led_.empty() && shared_ < joined_ ? loads_[shared_].get() : nullptr;
   }
+  /// Returns true if a key has no result, because `wait_at_most` has passed.
+  [[nodiscard]] bool has_timed_out() const { return has_timed_out_; }
   /// Returns the keys for the loader.
   [[nodiscard]] std::vector<std::string_view> begin_loader();
   void store(std::vector<std::pair<std::string, Loaded>>&& loaded);
@@ -58,6 +60,7 @@ class BatchLoad {
   std::vector<crdt::BlockRef> found_;  // The entry that was fetched for each miss.
   std::vector<DueHit> due_;
   std::optional<FetchOperation> fetching_;
+  bool has_timed_out_ = false;
   std::vector<std::unique_ptr<KeyLoad>>
       loads_;  // The loads of this round. The next has those without a result.
   std::vector<KeyLoad*> led_;

@@ -55,6 +55,7 @@ std::optional<Refreshes::Attempt> load_blocking(Core& core, const Miss& miss, co
     if (is_thread_ending()) throw;
   }
   if (load->error()) std::rethrow_exception(load->error());
+  if (load->has_timed_out()) throw TimedOut{};
   return load->try_renew();
 }
 
@@ -67,7 +68,7 @@ void load_many_blocking(Core& core, std::vector<Miss> misses, std::vector<DueHit
     bool is_loading = false;
     try {
       await_turn_to_load(core, batch, [&] { return batch.sharer(); }, options, sleeper);
-      if (batch.led().empty()) return;
+      if (batch.led().empty()) break;
       is_loading = true;
       FlightLeader leading;
       for (const KeyLoad* load : batch.led()) leading.add(load->flight());
@@ -78,6 +79,7 @@ void load_many_blocking(Core& core, std::vector<Miss> misses, std::vector<DueHit
       if (batch.fail(current_error()) || !is_loading || is_thread_ending()) throw;
     }
   }
+  if (batch.has_timed_out()) throw TimedOut{};
 }
 
 }  // namespace geolru

@@ -498,8 +498,13 @@ TEST_CASE("asio: a query that hangs after its caller has left does not block its
   }
   REQUIRE(run_until(io, [&] { return database.queries == 1; }));
   leader.cancel();
-  CHECK(eventually(
-      [&] { return plain.get_or_load("k", returning("fresh"), {.wait_at_most = 1ms}) == "fresh"; }));
+  CHECK(eventually([&] {
+    try {
+      return plain.get_or_load("k", returning("fresh"), {.wait_at_most = 1ms}) == "fresh";
+    } catch (const TimedOut&) {
+      return false;
+    }
+  }));
 }
 
 awaitable<void> race_with_timers(AsioCache<> cache, Database& database) {

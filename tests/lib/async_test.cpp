@@ -167,9 +167,10 @@ TEST_CASE("async: wait_at_most limits the wait for another caller's loader, and 
   Cache cache;
   cache.get_or_load_async("k", promises.loader(), leader.callback(), {.wait_at_most = 0ms});
   cache.get_or_load_async("k", promises.loader(), follower.callback(), {.wait_at_most = 0ms});
-  CHECK(follower.now() == Texts{"nothing"});
+  const std::string timed_out = std::string{"error: "} + TimedOut{}.what();
+  CHECK(follower.now() == Texts{timed_out});
   cache.get_or_load_async("k", promises.loader(), follower.callback(), {.wait_at_most = 20ms});
-  CHECK(follower.await(2) == Texts{"nothing", "nothing"});
+  CHECK(follower.await(2) == Texts{timed_out, timed_out});
   promises.next().set_value("v");
   CHECK(leader.now() == Texts{"v"});
 }

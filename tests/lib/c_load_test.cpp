@@ -57,6 +57,22 @@ struct Call {
 
 }  // namespace
 
+TEST_CASE("C: a wait that times out has a status of its own", "[lib]") {
+  const c::Timed timed{c::options()};
+  geolru_cache* const cache = timed.cache.get();
+  const auto hasty = c::entry_options("wait_at_most", "0s");
+  Call leader, sharer;
+  REQUIRE(geolru_get_or_load_async(cache, "k", 1, leader.callbacks(), nullptr) == GEOLRU_OK);
+  geolru_value* value = nullptr;
+  CHECK(c::failed(geolru_get_or_load(cache, "k", 1, obey, cache, hasty.get(), &value),
+                  GEOLRU_ERROR_LOAD_TIMEOUT, "wait_at_most"));
+  REQUIRE(geolru_get_or_load_async(cache, "k", 1, sharer.callbacks(), hasty.get()) == GEOLRU_OK);
+  CHECK(sharer.ends_with(GEOLRU_ERROR_LOAD_TIMEOUT, "wait_at_most"));
+  REQUIRE(eventually([&] { return leader.promise != nullptr; }));
+  geolru_promise_miss(leader.promise);
+  CHECK(eventually([&] { return leader.releases == 1 && sharer.releases == 1; }));
+}
+
 TEST_CASE("C: a loader's value is stored, and its failure reaches the caller", "[lib]") {
   const c::Timed timed;
   const auto hour = c::entry_options("ttl", "1h");

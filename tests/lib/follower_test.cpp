@@ -26,13 +26,13 @@ struct Followed {
     member_options.name = "member";
     member_options.listen = listen;
     member_options.fetch_timeout = member_options.load_wait = patient_timeout;
-    member_options.serve_followers = member_options.confirm_writes = true;
+    member_options.confirm_writes = member_options.serve_followers = true;
     return member_options;
   }
   [[nodiscard]] Options of_follower() const {
     Options follower_options = options;
     follower_options.listen = address;
-    follower_options.follow = follower_options.confirm_writes = true;
+    follower_options.follow = true;
     return follower_options;
   }
 
@@ -95,6 +95,19 @@ TEST_CASE("follower: it keeps what it reads, and every confirmed write reaches t
   CHECK(fleet.member->members().size() == 1);
   CHECK(fleet.one.health().member == "member");
   CHECK(prometheus_text(fleet.one).find("geolru_following{member=\"member\"} 1") != std::string::npos);
+}
+
+TEST_CASE("follower: it confirms its writes unless it is told not to", "[lib][net]") {
+  Followed fleet;
+  Options options{.listen = fleet.address};
+  options.follow = true;
+  Cache writer{options};
+  REQUIRE(writer.wait_ready(60s));
+  CHECK(Inspector::confirms_writes(writer));
+  options.confirm_writes = false;
+  Cache hasty{options}, member{{.listen = "127.0.0.1:0"}};
+  CHECK_FALSE(Inspector::confirms_writes(hasty));
+  CHECK_FALSE(Inspector::confirms_writes(member));
 }
 
 TEST_CASE("follower: an atomic call that finds an evicted key absent ends its copies", "[lib][net]") {
@@ -175,7 +188,7 @@ TEST_CASE("follower: followers share one load, which loses to a write during it"
   };
   std::future<std::optional<Value>> waiter;
   fleet.one.get_or_load("k", [&](std::string_view) {
-    CHECK_FALSE(fleet.two.get_or_load("k", never, {.wait_at_most = 10ms}));
+    CHECK_THROWS_AS(fleet.two.get_or_load("k", never, {.wait_at_most = 10ms}), TimedOut);
     waiter = std::async(std::launch::async, [&] { return fleet.two.get_or_load("k", never); });
     return std::string{"row"};
   });
@@ -218,12 +231,16 @@ TEST_CASE("follower: it shares a load with its member's own callers, but no resu
   const auto later = [&](std::string_view) {
     // The first caller's side must wait in its turn, so this loader holds the lease.
     const auto third = [](std::string_view) { return std::optional<std::string>{"third"}; };
-    return std::optional<std::string>{first->get_or_load("k", third, {.wait_at_most = 10ms}) ? "overlaps"
-                                                                                             : "later"};
+    try {
+      first->get_or_load("k", third, {.wait_at_most = 10ms});
+      return std::string{"overlaps"};
+    } catch (const TimedOut&) {
+      return std::string{"later"};
+    }
   };
   std::future<std::optional<Value>> waiter;
   first->get_or_load("k", [&](std::string_view) {
-    CHECK_FALSE(second->get_or_load("k", later, {.wait_at_most = 10ms}));
+    CHECK_THROWS_AS(second->get_or_load("k", later, {.wait_at_most = 10ms}), TimedOut);
     waiter = std::async(std::launch::async, [&] { return second->get_or_load("k", later); });
     CHECK(waiter.wait_for(50ms) == std::future_status::timeout);
     return has_row ? std::optional<std::string>{"row"} : std::nullopt;
@@ -241,8 +258,13 @@ TEST_CASE("follower: its callers share a load after a write that it has never he
   fleet.one.get_or_load("k", [&](std::string_view) {
     // A follower shares no load while it doubts its copies, as it does after a busy machine has stalled it.
     CHECK(eventually([&] { return !Inspector::loop(fleet.one).doubts_copies(); }));
-    CHECK(text_of_read(fleet.one.get_or_load("k", [] { return std::string{"again"}; },
-                                             {.wait_at_most = 0ms})) != "again");
+    const auto again = [] { return std::string{"again"}; };
+    const auto share = [&] { return text_of_read(fleet.one.get_or_load("k", again, {.wait_at_most = 0ms})); };
+    if (before == "stale") {
+      CHECK(share() == "old");
+    } else {
+      CHECK_THROWS_AS(share(), TimedOut);
+    }
     CHECK(fleet.one.stats().loads_shared == 1);
     return std::string{"row"};
   });

@@ -1,8 +1,11 @@
+#include <geolru/async_forms.hpp>
 #include <geolru/cache.hpp>
 #include <geolru/typed.hpp>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
+#include <future>
 #include <latch>
 #include <map>
 #include <random>
@@ -227,10 +230,21 @@ TEST_CASE("load many: the limit holds for all loaders of others together", "[lib
   }};
   begun.wait();
   const auto began = std::chrono::steady_clock::now();
-  static_cast<void>(cache.get_or_load_many(keys, echo, {.wait_at_most = std::chrono::milliseconds::min()}));
-  const auto values = cache.get_or_load_many(keys, echo, {.wait_at_most = 50ms});
+  CHECK_THROWS_AS(cache.get_or_load_many(keys, echo, {.wait_at_most = std::chrono::milliseconds::min()}),
+                  TimedOut);
+  CHECK_THROWS_AS(cache.get_or_load_many(keys, echo, {.wait_at_most = 50ms}), TimedOut);
   CHECK(std::chrono::steady_clock::now() - began < 4s);  // 5 s if each waited for so long
-  CHECK(std::ranges::none_of(values, [](const auto& value) { return value.has_value(); }));
+  const std::array<std::string_view, 2> mixed{keys[0], "own"};
+  CHECK_THROWS_AS(cache.get_or_load_many(mixed, echo, {.wait_at_most = 0ms}), TimedOut);
+  CHECK(cache.contains("own"));
+  std::promise<void> ended;
+  AsyncForms::load_many(
+      cache, mixed, [](AsyncForms::Keys, LoadPromise) {},
+      [&](const AsyncForms::Values&, const std::exception_ptr& error) {
+        error ? ended.set_exception(error) : ended.set_value();
+      },
+      {.wait_at_most = 0ms}, {}, nullptr);
+  CHECK_THROWS_AS(ended.get_future().get(), TimedOut);
   resume.count_down();
   slow.join();
 }

@@ -168,7 +168,7 @@ TEST_CASE("load reports: wait_at_most also ends the wait for another node's load
   Call impatient{second, {.wait_at_most = 10ms}};
   CHECK(impatient.ends_with(Outcome::timed_out));
   const auto load = [](std::string_view) { return std::optional<std::string>{"own"}; };
-  CHECK_FALSE(second.get_or_load("k", load, {.wait_at_most = 10ms}));
+  CHECK_THROWS_AS(second.get_or_load("k", load, {.wait_at_most = 10ms}), TimedOut);
 }
 
 }  // namespace

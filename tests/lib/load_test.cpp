@@ -313,9 +313,9 @@ TEST_CASE("load: a caller waits for another's loader no longer than it says", "[
   HeldLoader loader{"late"};
   Background load{cache, loader};
   const auto ours = [](auto) -> Reply { return "never called"; };
-  CHECK_FALSE(cache.get_or_load("k", ours, {.wait_at_most = 10ms}));
-  CHECK_FALSE(cache.get_or_load("k", ours, {.wait_at_most = 0ms}));
-  CHECK_FALSE(cache.get_or_load("k", ours, {.wait_at_most = std::chrono::milliseconds::min()}));
+  CHECK_THROWS_AS(cache.get_or_load("k", ours, {.wait_at_most = 10ms}), TimedOut);
+  CHECK_THROWS_AS(cache.get_or_load("k", ours, {.wait_at_most = 0ms}), TimedOut);
+  CHECK_THROWS_AS(cache.get_or_load("k", ours, {.wait_at_most = std::chrono::milliseconds::min()}), TimedOut);
   CHECK(cache.stats().loads == 1);
   std::string waited;
   std::thread patient{[&] {
@@ -347,18 +347,19 @@ TEST_CASE("load: a caller that does not wait any longer is given what is held", 
   // Held, and not rejected by this caller.
   CHECK(text(cache.get_or_load("k", [](auto) { return "never called"; }, {.wait_at_most = 0ms})) == "held");
   // Its own loader would wait for itself, but for the limit.
-  CHECK_FALSE(typed.get_or_load("k", [](auto) { return false; }, {.wait_at_most = 1ms}));
+  CHECK_THROWS_AS(typed.get_or_load("k", [](auto) { return false; }, {.wait_at_most = 1ms}), TimedOut);
   resume.count_down();
   loads.join();
   CHECK(typed.get("k") == true);
 }
 
-TEST_CASE("load: a loader that loads its own key with a limit gets nothing after it", "[lib]") {
+TEST_CASE("load: a loader that loads its own key with a limit times out, and stores nothing", "[lib]") {
   Cache cache;
   const auto itself = [&](auto) -> Reply {
     return text(cache.get_or_load("k", [](auto) { return "v"; }, {.wait_at_most = 5ms}));
   };
-  CHECK(text(cache.get_or_load("k", itself)) == "(none)");
+  CHECK_THROWS_AS(cache.get_or_load("k", itself, {.empty_ttl = 1h}), TimedOut);
+  CHECK(text(cache.get_or_load("k", [](auto) { return "row"; })) == "row");
 }
 
 TEST_CASE("load: the TTL counts from its end", "[lib]") {

@@ -336,6 +336,14 @@ std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptio
   return Box<Call>::wrap(std::make_unique<Call>(std::move(state)));
 }
 
+bool is_timeout(const std::exception_ptr& error) try {
+  std::rethrow_exception(error);
+} catch (const TimedOut&) {
+  return true;
+} catch (...) {
+  return false;
+}
+
 Ref begin_load_many(Cache& cache, std::span<const std::string_view> keys, SetOptions options) {
   const auto state = std::make_shared<CallState>();
   Ref call = Box<Call>::wrap(std::make_unique<Call>(state));
@@ -344,6 +352,8 @@ Ref begin_load_many(Cache& cache, std::span<const std::string_view> keys, SetOpt
     state->on_promise(std::move(promise), missed);
   };
   const auto done = [state](AsyncForms::Values values, std::exception_ptr error) {
+    // Python waits for the keys of other loaders one by one.
+    if (error && is_timeout(error)) error = nullptr;
     state->on_values(std::move(values), std::move(error));
   };
   without_gil(

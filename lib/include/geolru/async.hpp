@@ -16,6 +16,7 @@
 
 #include <geolru/export.hpp>
 #include <geolru/options.hpp>
+#include <geolru/timed_out.hpp>
 #include <geolru/value.hpp>
 
 namespace geolru {

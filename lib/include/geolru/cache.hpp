@@ -100,7 +100,7 @@ class GEOLRU_API Cache {
   /// `Options::fetch_timeout`, and then calls `loader(key)` and stores the result with `options`.
   ///   - Callers of one key share one loader call, on the thread of the first caller. They all get its result
   ///     or its exception. `SetOptions::wait_at_most` limits how long a caller waits for another caller's
-  ///     loader, on this node or another.
+  ///     loader, on this node or another. Then the call throws TimedOut.
   ///   - One node of the region loads the key at a time. The call takes that node's value if it was stored.
   ///     It takes nullopt, or a value that was not stored, only from a load that began after this node asked.
   ///     It runs its own loader if the other node's loader throws, or after `Options::load_wait`.
@@ -283,7 +283,7 @@ class GEOLRU_API Cache {
   /// 1,024 keys at most, and called again for more. A key that it returns no value for is not stored.
   ///   - A key that another caller of this cache is loading is left to that call. This call takes its result
   ///     or exception, after its own loader has returned. `SetOptions::wait_at_most` limits all such waits
-  ///     together.
+  ///     together. Then the call throws TimedOut, and the values that it has loaded stay stored.
   ///   - Other nodes of the region may load or refresh the same keys meanwhile.
   ///   - Hits that are due for a refresh are passed to the loader with the misses. If the loader throws, the
   ///     call returns only if each of its keys has a held or stale value (`stale_if_error`).
