@@ -42,9 +42,27 @@ def _(world, release):
     expect(released and not changed, "; ".join(changed))
 
 
+def ignore_captured_variables():
+    """Takes the changelog's step for the closures of stored.py, for which 0.9 gives a warning.
+
+    They capture whether the program writes or reads, which their keys must not contain.
+    """
+    import geolru
+    cached = geolru.Cache.cached
+
+    def with_step(cache, ignore=(), **options):
+        def decorate(function):
+            return cached(cache, ignore=[*ignore, *function.__code__.co_freevars], **options)(function)
+        return decorate
+
+    geolru.Cache.cached = with_step
+
+
 def pass_values(world, release, writer, reader):
-    run_python(release, writer, "import stored; stored.main()", world.log_dir, "write")
-    run_python(release, reader, "import stored; stored.main()", world.log_dir, "read")
+    step = f"{inspect.getsource(ignore_captured_variables)}\nignore_captured_variables()\n"
+    for build, action in ((writer, "write"), (reader, "read")):
+        code = (step if build == world.build else "") + "import stored; stored.main()"
+        run_python(release, build, code, world.log_dir, action)
 
 
 @for_each_release("python: today's package reads the values that {}/stored.py has stored")
