@@ -7,7 +7,7 @@ from support import output_of, python
 
 
 def test_a_function_is_cached_by_its_arguments(cache):
-    @cache.cached(ttl=60)
+    @cache.cached(ttl=60, ignore="calls")
     def price(item, currency="EUR"):
         """Documentation."""
         calls.append(item)
@@ -51,7 +51,7 @@ def test_methods_are_cached_for_each_instance(cache):
         def __init__(self, tenant):
             self.tenant, self.connection, self.calls = tenant, object(), 0
 
-        @cache.cached
+        @cache.cached(ignore=["connection", "calls"])
         def name(self, item):
             self.calls += 1
             return f"{self.tenant} {item}"
@@ -86,7 +86,7 @@ def test_methods_are_cached_for_each_instance(cache):
 
 
 def test_a_coroutine_is_cached(cache):
-    @cache.cached(ttl=60)
+    @cache.cached(ttl=60, ignore="calls")
     async def user(user_id):
         calls.append(user_id)
         await asyncio.sleep(0)

@@ -39,7 +39,7 @@ def test_nobody_waits_for_a_refresh(clock, caplog):
     cache, gate = geolru.Cache(clock=clock), Gate("new")
     results = iter([lambda key: "old", fail])
 
-    @cache.cached(ttl=7200, refresh_after=10)
+    @cache.cached(ttl=7200, refresh_after=10, ignore=["gate", "results"])
     def page():
         return next(results, gate)("key")
 
@@ -58,7 +58,7 @@ def test_nobody_waits_for_a_refresh(clock, caplog):
 def test_a_coroutine_is_refreshed_in_its_event_loop(clock):
     cache, versions = geolru.Cache(clock=clock, refresh_after=10), itertools.count()
 
-    @cache.cached
+    @cache.cached(ignore="versions")
     async def page():
         return next(versions), threading.get_ident()
 

@@ -1,17 +1,15 @@
 """Equal keys mean equal calls, and equal calls have equal keys."""
 import collections
-import copy
 import dataclasses
 import datetime
 import decimal
 import enum
-import functools
 import os
 import random
 import sys
 import textwrap
+import threading
 import uuid
-import warnings
 
 import pydantic
 import pytest
@@ -22,11 +20,8 @@ from django.utils.safestring import mark_safe
 from markupsafe import Markup
 from werkzeug.datastructures import MultiDict
 
-import geolru
 from geolru._decorator import _canonical
 from support import output_of
-
-pytestmark = pytest.mark.filterwarnings("error::geolru.AmbiguousKeyWarning")
 
 
 class Status(str, enum.Enum):
@@ -169,15 +164,7 @@ def test_rows_of_sqlalchemy_are_known_by_their_identity_without_a_query(cache):
         assert session.get(User, 1).permissions.cache_key() == key
     with pytest.raises(TypeError, match="no key"):
         key_of(User(role="not saved"))
-    other = sqlalchemy.create_engine("sqlite:///:memory:")
-    User.metadata.create_all(other)
-    with sqlalchemy.orm.Session(other) as session:
-        session.add(stranger := User(role="guest"))
-        session.flush()
-        with pytest.warns(geolru.AmbiguousKeyWarning, match="the database of a User"):
-            stranger.permissions()
     engine.dispose()
-    other.dispose()
 
 
 def test_text_that_is_marked_as_safe_html_differs_from_plain_text(cache):
@@ -206,13 +193,13 @@ def test_methods_of_a_model_are_cached_by_its_current_fields(cache):
     assert basket.total.cache_key(3) not in cache
 
 
-def test_a_counter_beside_the_fields_of_self_does_not_change_the_key(cache):
+def test_an_ignored_counter_beside_the_fields_of_self_does_not_change_the_key(cache):
     class Counted(Pair):
         def __init__(self, role):
             super().__init__(1, 2)
             self.role, self.calls = role, 0
 
-        @cache.cached
+        @cache.cached(ignore="calls")
         def name(self):
             self.calls += 1
             return self.role
@@ -221,64 +208,8 @@ def test_a_counter_beside_the_fields_of_self_does_not_change_the_key(cache):
     assert [admin.name(), admin.name(), admin.calls, Counted("guest").name()] == ["admin"] * 2 + [1, "guest"]
 
 
-def warnings_of(*calls):
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        for call in calls:
-            call()
-    assert all(each.category is geolru.AmbiguousKeyWarning and each.filename == __file__ for each in caught)
-    return [str(each.message) for each in caught]
-
-
-def test_an_attribute_that_is_left_out_is_named_once_for_each_function(cache):
-    class Shop:
-        def __init__(self):
-            self.tenant, self.connection, self.cache = "a", object(), cache
-
-        @cache.cached
-        def first(self):
-            pass
-
-        @cache.cached
-        def second(self):
-            pass
-
-        @cache.cached(ignore="self")
-        def third(self):
-            pass
-
-    shop = Shop()
-    first, second = warnings_of(shop.first, Shop().first, shop.second, shop.second, shop.third)
-    assert "Shop.connection" in first and "__cache_key__" in first and "Shop.second" in second
-    assert shop.first.cache_key().endswith("Shop<tenant='a'>)")
-
-
-def test_a_closure_and_a_wrapper_without_wraps_are_named(cache):
-    def for_user(user):
-        def greeting():
-            return user
-        return greeting
-
-    def logged(function):
-        def wrapper():
-            return function()
-        return wrapper
-
-    @cache.cached
-    def factorial(number):
-        return number * factorial(number - 1) if number else 1
-
-    closure, wrapper = cache.cached(for_user("Ada")), cache.cached(logged(anything))
-    [text] = warnings_of(closure, closure)
-    assert "(user)" in text and "key=" in text
-    [text] = warnings_of(wrapper, wrapper)
-    assert "functools.wraps" in text
-    assert not warnings_of(cache.cached(functools.wraps(anything)(logged(anything))), lambda: factorial(3),
-                           cache.cached(key="Ada")(for_user("Ada")))
-
-
 @pytest.mark.parametrize("slots", [("_load", "_loaded"), ("_load", "_loaded", "__weakref__")])
-def test_lazy_objects_that_nothing_identifies_share_nothing(cache, slots):
+def test_a_lazy_object_is_known_by_what_its_loader_has_captured(cache, slots):
     class Lazy:
         __slots__ = slots
 
@@ -294,10 +225,12 @@ def test_lazy_objects_that_nothing_identifies_share_nothing(cache, slots):
         def permissions(self):
             return self.role
 
-    with pytest.warns(geolru.AmbiguousKeyWarning):
-        assert [Lazy(role).permissions() for role in ("admin", "guest")] == ["admin", "guest"]
-    admin = Lazy("admin")
-    assert admin.permissions.cache_key() != copy.copy(admin).permissions.cache_key()
+    assert [Lazy(role).permissions() for role in ("admin", "guest")] == ["admin", "guest"]
+    assert Lazy("admin").permissions.cache_key() in cache
+    anonymous = Lazy("admin")
+    anonymous._load = threading.Lock()
+    with pytest.raises(TypeError, match="__getattr__"):
+        anonymous.permissions()
 
 
 def test_scripts_share_results_only_with_copies_of_themselves(tmp_path):

@@ -2,7 +2,6 @@
 import asyncio
 import dataclasses
 import datetime
-import functools
 import gc
 import itertools
 import sys
@@ -14,7 +13,6 @@ import msgpack
 import pytest
 
 import geolru
-from geolru._decorator import _receivers
 from rig import PATIENCE, eventually
 from support import in_thread, never
 
@@ -138,106 +136,8 @@ def test_the_work_of_a_nested_load_does_not_grow_with_its_depth(cache):
     assert deep < 11 * shallow
 
 
-@pytest.mark.parametrize("name, value, warns", [
-    ("branch", "south", True), ("roles", ["admin"], True), ("branch", "NORTH".lower(), False),
-    ("socket", object(), False), ("calls", 0, False)])
-def test_a_change_of_self_outside_its_cached_methods_warns(cache, said, name, value, warns):
-    class Library:
-        def __init__(self):
-            self.branch, self.calls = "north", 0
-
-        @cache.cached
-        def title(self, number):
-            self.calls += 1
-            return number and self.title(number - 1)
-
-        @cache.cached(key="stock")
-        async def stock(self):
-            self.calls += 1
-
-    library = Library()
-    library.title(2), library.title(2)
-    setattr(library, name, value)
-    asyncio.run(library.stock()), library.title(2), library.title(3)
-    assert [f"Library.{name}" in str(each.message) for each in said] == [True] * warns
-
-
-@pytest.mark.parametrize("name, by_itself, warns",
-                         [("role", False, True), ("role", True, False), ("total", False, False)])
-def test_a_deleted_attribute_warns_like_a_changed_one(cache, said, name, by_itself, warns):
-    class User:
-        def __init__(self):
-            self.role = "admin"
-
-        @functools.cached_property
-        def total(self):
-            return 3
-
-        @cache.cached
-        def forget(self, what):
-            return vars(self).pop(what, None)
-
-    user = User()
-    assert user.total == 3
-    user.forget("nothing")
-    user.forget(name) if by_itself else delattr(user, name)
-    user.forget("nothing")
-    assert [f"User.{name} was deleted" in str(each.message) for each in said] == [True] * warns
-
-
-class Wide:
-    def __init__(self):
-        vars(self).update((f"setting_{n}", n) for n in range(100))
-
-
-def test_hits_of_a_method_seldom_look_at_its_object_but_notice_a_change_in_the_end(cache, said):
-    class Shop(Wide):
-        @cache.cached
-        def price(self):
-            return 3
-
-    shop = Shop()
-    with mock.patch.object(_receivers, "state_of", wraps=_receivers.state_of) as looks:
-        assert all(shop.price() for _ in range(3000))
-    assert looks.call_count < 30 and not said
-    shop.setting_7 = "other"
-    assert all(shop.price() for _ in range(3000))
-    assert ["Shop.setting_7" in str(each.message) for each in said] == [True]
-
-
-@pytest.mark.parametrize("choices, warns", [
-    ({}, True), ({"key": "price:{item}"}, False), ({"ignore": "self"}, False)])
-def test_a_miss_notices_a_change_at_once_if_its_key_has_the_object(cache, said, choices, warns):
-    class Shop(Wide):
-        @cache.cached
-        def name(self):
-            return "shop"
-
-        @cache.cached(**choices)
-        def price(self, item):
-            return 3
-
-    shop = Shop()
-    assert all(shop.name() for _ in range(100))
-    shop.setting_7 = "other"
-    shop.price("tea")
-    assert len(said) == warns
-
-
-def scaled(factor):
-    return functools.wraps(abs)(lambda number: factor * abs(number))
-
-
-@pytest.mark.parametrize("first, second, warns", [
-    (scaled(2), scaled(3), True), (abs, scaled(2), True), ({1: 2}.get, {1: 3}.get, True),
-    (scaled(2), scaled(2), False), (abs, abs, False)])
-def test_different_callables_of_one_name_warn(cache, said, first, second, warns):
-    cache.cached(first)(1), cache.cached(second)(1), cache.cached(version=2)(second)(1)
-    assert [each.category for each in said] == [geolru.AmbiguousKeyWarning] * warns
-
-
 def test_messages_and_usage_hide_the_arguments_of_a_derived_key(cache, caplog, said):
-    @cache.cached(verify_share=1, refresh="caller")
+    @cache.cached(verify_share=1, refresh="caller", ignore="numbers")
     def varying(password):
         return 1 / next(numbers)
 

@@ -56,8 +56,8 @@ class Base(_core.Reader):
         _core.Reader.__init__(self, self._codec.encode, decode, isinstance(self._codec, _codecs.Msgpack),
                               loader is not None)
         self._typed_codecs: dict[str, tuple[Any, Typed | None]] = {}
-        # For each name and version in derived keys, the first callable's identity and a weak reference.
-        self._callables: dict[tuple[str, object], tuple[int, Callable[[], object]]] = {}
+        # For each name and version in derived keys, the claim of the first callable.
+        self._callables: dict[tuple[str, object], Any] = {}
         caches[id(self)] = self
 
     def _make_typed(self, find_type: Callable[[], Any], function: Any) -> Typed | None:

@@ -154,17 +154,18 @@ class Loading(Base):
         """Decorates a function, method or coroutine function, so that its calls go through `get_or_load`.
 
         `key` and `tags` are templates over the parameters, such as "user:{user_id}", or functions that take
-        the same arguments. Without `key`, the key consists of the function's full name and its arguments.
+        the same arguments. Without `key`, the key consists of the function's full name, its arguments, the
+        attributes of `self` and the captured variables. A call raises TypeError if one of these has no key.
         CachedFunction lists the methods of the result. The other options are those of `get_or_load`.
 
         Args:
-            ignore: Parameters that are no part of the key, such as a session, a request or "self".
+            ignore: Parameters, attributes of `self` and captured variables on which no result depends.
             version: A part of the key. Change it when the meaning of the results changes.
             condition: A result for which this function returns False is returned, and not stored.
             copy: With False, hits return one shared object, as with functools.lru_cache. Never change it.
             type: Replaces the return annotation, by which results are rebuilt.
             refresh: "background" or "caller". By default, a refresh runs in the background only if all
-                arguments are immutable and `key` is no function.
+                arguments are immutable, and the key has no captured variable and is not made by a function.
         """
         choices = _cached.Choices(
             entry_options(ttl, (), refresh_after, stale_if_error, empty_ttl, wait_at_most, reach, source_lag,

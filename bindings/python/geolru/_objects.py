@@ -8,6 +8,8 @@ import dataclasses
 import datetime
 import decimal
 import fractions
+import functools
+import inspect
 import ipaddress
 import logging
 import pathlib
@@ -25,14 +27,29 @@ SHOWN_AS_TEXT = (
     datetime.datetime, datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, fractions.Fraction,
     pathlib.PurePath, uuid.UUID, ipaddress.IPv4Interface, ipaddress.IPv6Interface, ipaddress.IPv4Address,
     ipaddress.IPv6Address, ipaddress.IPv4Network, ipaddress.IPv6Network)
-# No result depends on these, so a key leaves them out without a warning.
-INFRASTRUCTURE = (_core.Reader, logging.Logger, type(threading.Lock()), type(threading.RLock()))
+_INFRASTRUCTURE = (
+    _core.Reader, logging.Logger, logging.LoggerAdapter, type(threading.Lock()), type(threading.RLock()),
+    threading.Condition, threading.Semaphore)
+# These modules are slow to import, and their locks exist only if the application has imported them.
+_LOCKS = {"asyncio.locks": ("Lock", "Condition", "Semaphore"), "multiprocessing.synchronize": ("SemLock",)}
 
 # The attributes of these packages' containers and strings only implement them.
 _LIBRARIES = sys.stdlib_module_names | {
     "django", "flask", "markupsafe", "multidict", "pydantic", "requests", "starlette", "werkzeug"}
 _BOOKKEEPING = frozenset({"__orig_class__", "__pydantic_initialised__", "_sa_instance_state"})
+_IMMUTABLE_TYPE = 1 << 8  # A flag that only classes written in C have.
 COLLECTIONS = (list, tuple, collections.abc.Set, collections.deque)
+
+
+@functools.lru_cache(256)
+def _is_infrastructure_class(kind: type) -> bool:
+    return issubclass(kind, _INFRASTRUCTURE) or any(
+        base.__name__ in _LOCKS.get(base.__module__, ()) for base in kind.__mro__)
+
+
+def is_infrastructure(value: Any) -> bool:
+    """Returns True for a logger, a lock or a cache. No result depends on these, so they need no key."""
+    return _is_infrastructure_class(value.__class__)
 
 
 def is_model_class(kind: Any) -> bool:
@@ -43,6 +60,17 @@ def is_model_class(kind: Any) -> bool:
 
 def is_attrs_class(kind: Any) -> bool:
     return hasattr(kind, "__attrs_attrs__")
+
+
+def is_frozen(kind: Any) -> bool:
+    """Returns True for a dataclass or model whose fields cannot be assigned."""
+    if dataclasses.is_dataclass(kind):
+        return bool(getattr(kind, "__dataclass_params__").frozen)
+    if not is_model_class(kind):
+        return False
+    if hasattr(kind, "model_config"):
+        return bool(kind.model_config.get("frozen"))
+    return bool(kind.__config__.frozen or not kind.__config__.allow_mutation)
 
 
 def is_secret_class(kind: Any) -> bool:
@@ -77,14 +105,6 @@ def identity_of_row(row: Any) -> Any:
     return key if state.identity_token is None else [key, state.identity_token]  # The token names a shard.
 
 
-def database_of(row: Any) -> object:
-    """Returns the alias or URL of the database from which a row of Django or SQLAlchemy came, if known."""
-    if not is_row(row):
-        return getattr(getattr(row, "_state", None), "db", None)
-    bind = getattr(row._sa_instance_state.session, "bind", None)
-    return bind and bind.engine.url
-
-
 def fields_of(value: Any) -> dict[str, Any] | None:
     """Returns the fields of a dataclass, attrs class or model, and None for other values."""
     kind = value.__class__
@@ -108,12 +128,29 @@ def closure_of(function: Any) -> dict[str, Any]:
     return variables
 
 
-def _is_library(kind: type) -> bool:
+def is_library(kind: type) -> bool:
     return str(kind.__module__).partition(".")[0] in _LIBRARIES
 
 
 def is_derived(kind: type, name: str) -> bool:
     return name in _BOOKKEEPING or type(getattr(kind, name, None)).__name__ == "cached_property"
+
+
+@functools.lru_cache(256)
+def has_native_state(kind: type) -> bool:
+    """Returns True if a base class that is written in C holds state which no attribute shows."""
+    return any(base.__flags__ & _IMMUTABLE_TYPE or inspect.isbuiltin(vars(base).get("__new__"))
+               for base in kind.__mro__
+               if base.__basicsize__ > object.__basicsize__ and base is not types.SimpleNamespace)
+
+
+def state_of(value: Any) -> dict[str, Any]:
+    """Returns all attributes in an object's dict and slots."""
+    state = object.__getstate__(value)  # type: ignore[attr-defined]
+    if type(state) is not tuple:
+        return {**(state or {})}
+    in_slots: dict[str, Any] = state[1]
+    return {**state[0], **in_slots} if state[0] else in_slots
 
 
 def _target_of(value: Any) -> Any:
@@ -129,14 +166,14 @@ def attributes_of(value: Any) -> dict[str, Any]:
     """Returns the attributes that the application's classes have given to a value, beyond its fields."""
     value = _target_of(value)
     kind = type(value)
-    if _is_library(kind):
+    if is_library(kind):
         return {}
     found = dict(getattr(value, "__pydantic_private__", None) or {}) if is_model_class(kind) else {}
     with contextlib.suppress(AttributeError):
         if (held := object.__getattribute__(value, "__dict__")) is not value:
             found.update(held)
     for base in kind.__mro__:
-        if "__slots__" in vars(base) and not _is_library(base):
+        if "__slots__" in vars(base) and not is_library(base):
             for name, slot in vars(base).items():
                 if isinstance(slot, types.MemberDescriptorType):
                     with contextlib.suppress(AttributeError):

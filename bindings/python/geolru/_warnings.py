@@ -5,7 +5,7 @@ from typing import Any
 
 
 class AmbiguousKeyWarning(UserWarning):
-    """The key of a cached function leaves out something on which its result may depend."""
+    """Is never issued, because an ambiguous key raises TypeError. Filters of warnings may still name it."""
 
 
 class ResultTypeWarning(UserWarning):

@@ -3,19 +3,19 @@ import collections
 import dataclasses
 import functools
 import inspect
-import weakref
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NoReturn
 
 from .. import _errors, _namespaces, _warnings
 from .._base import Base
 from .._core import MISSING, Call, call_of, close_call, reuse_call, reuse_key
 from .._loads import _borrowing, _task_loads, _thread_loads
-from .._loads._terms import Refresh, Terms, borrowing_rule
+from .._loads._terms import Compute, Refresh, Terms, borrowing_rule
 from .._methods import Bound, Method
 from .._options import NO_OPTIONS, EntryOptions, Key
-from . import _functions, _receivers, _rules
+from . import _functions, _rules
 from ._arguments import Completer
+from ._namesakes import Claim
 from ._results import Results
 from ._rules import KeyRule, Rules, TagRule
 from ._shelf import Shelf, ShelfCodec
@@ -60,24 +60,20 @@ class _Cached:
         self._function = function
         self._is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
         self._owner: type | None = None
-        self._warn = _warnings.Once(function, _warnings.AmbiguousKeyWarning)
         self.rules = Rules(function, choices.key, choices.ignore)
-        self._loader = function
-        if self.rules.is_method:
-            keys_self = choices.key is None and self.rules.parameters[0].name not in self.rules.unused()
-            report = self._on_left_out if keys_self else None
-            self._loader = _receivers.tracked(function, self._is_async, report)
-        self._key_of = _rules.with_version(self.rules.for_key(self._on_left_out), choices.version)
+        namespace = _namespace_of(function, choices.key)
+        self._key_of = _rules.with_version(self.rules.for_key(), choices.version)
+        if choices.key is None and not self._claim(namespace):
+            self._key_of = self._refuse_namesake
         self._options_of = self.rules.for_options(choices.options, choices.tags)
         self._typed = cache._make_typed(self._result_type, function)
         on_unstorable = _warnings.Once(function, _warnings.ResultTypeWarning)
         if self._typed:
             self._typed.refusals = on_unstorable
-        namespace = _namespace_of(function, choices.key)
         self._shelf = Shelf(cache, namespace)
         self._terms = Terms(
             self._typed, namespace,
-            choices.condition, borrowing_rule(choices.refresh, _borrowing.function_borrows),
+            choices.condition, borrowing_rule(choices.refresh, self._borrows),
             needs_thread=choices.refresh is None and callable(choices.key), on_unstorable=on_unstorable)
         prefix = f"{_functions.name_of(function)}(" if choices.key is None else None
         if prefix:
@@ -85,14 +81,22 @@ class _Cached:
         self._results = Results(
             cache, self._terms, Completer(self.rules.parameters, self.rules.unused(), self.rules.is_method),
             self._key_of, self._options_of or (lambda *_, **__: choices.options), prefix, self._shelf.drop)
-        self._has_namesake = choices.key is None and not self._claim(namespace)
 
     def _claim(self, name: str) -> bool:
         """Returns False if another callable of this cache derives the same keys."""
-        function, own = self._function, _functions.identity_of(self._function)
-        reference: Any = weakref.ref(function) if type(function).__weakrefoffset__ else lambda: None
-        identity, first = self._cache._callables.setdefault((name, self._choices.version), (own, reference))
-        return identity == own or first() is function
+        own = Claim(self._function, self.rules.closure.omits_decorators)
+        first: Claim = self._cache._callables.setdefault((name, self._choices.version), own)
+        return first.admits(own)
+
+    def _refuse_namesake(self, /, *args: Any, **kwargs: Any) -> NoReturn:
+        raise TypeError(f"geolru: {_functions.name_of(self._function)} has no key of its own, because the "
+                        "cache has another function of that name, such as an earlier definition or a second "
+                        "wrapper; pass key= or version= to cached()")
+
+    def _borrows(self, call: Compute) -> bool:
+        """A captured variable may change after the call, and a late load would then not match its key."""
+        has_captured = self.rules.reads_closure() and bool(self.rules.closure.text())
+        return has_captured or _borrowing.function_borrows(call)
 
     def note_owner(self, owner: type) -> None:
         self._owner = owner
@@ -103,21 +107,8 @@ class _Cached:
         given = self._choices.type
         return _functions.result_type_of(self._function, self._owner) if given is None else given
 
-    def _on_left_out(self, description: str) -> None:
-        self._warn(f"the key leaves out {description}. If the result depends on that, give the class a "
-                   "method __cache_key__() or pass key= to cached(); these also end this warning")
-
-    def _prepare(self) -> Callable[[bytes], Any] | None:
-        """Called at the first call, when the closure and the names in the annotation have their values."""
-        if self._choices.key is None and (text := _functions.hidden_inputs(self._function)):
-            self._warn(text)
-        if self._has_namesake:
-            self._warn("another cached callable has the same name, such as a second wrapper of one function, "
-                       "so the two share their results; pass key= or version= to cached()")
-        return self._terms.decoder
-
     def _blocking(self) -> Any:
-        cache, function, terms, namespace = self._cache, self._loader, self._terms, self._terms.namespace
+        cache, function, terms, namespace = self._cache, self._function, self._terms, self._terms.namespace
         key_of, options_of, options = self._key_of, self._options_of, self._choices.options
         decoder: Any = MISSING
 
@@ -126,7 +117,7 @@ class _Cached:
             key = key_of(*args, **kwargs)
             chosen = options_of(*args, **kwargs) if options_of else options
             if decoder is MISSING:
-                decoder = self._prepare()
+                decoder = terms.decoder  # The names in the annotation have their values only now.
             # These lines repeat `get_or_load`, so that a hit needs no further frame and no partial.
             if (replica := cache._for_read()).is_joining:
                 replica.join((key,), chosen)
@@ -143,14 +134,12 @@ class _Cached:
         return call
 
     def _asynchronous(self) -> Any:
-        cache, function, terms = self._cache, self._loader, self._terms
+        cache, function, terms = self._cache, self._function, self._terms
         key_of, options_of, options = self._key_of, self._options_of, self._choices.options
-        prepare = functools.cache(self._prepare)
 
         async def call(*args: Any, **kwargs: Any) -> Any:
             key = key_of(*args, **kwargs)
             chosen = options_of(*args, **kwargs) if options_of else options
-            prepare()
             compute = functools.partial(function, *args, **kwargs)
             return await _task_loads.get_or_load(cache, key, compute, chosen, terms)
 
@@ -160,7 +149,8 @@ class _Cached:
         """Calls `get_or_load` with other terms. For a coroutine function, the result must be awaited."""
         options = self._options_of(*args, **kwargs) if self._options_of else self._choices.options
         get_or_load: Any = _task_loads.get_or_load if self._is_async else _thread_loads.get_or_load
-        return get_or_load(self._cache, key, functools.partial(self._loader, *args, **kwargs), options, terms)
+        compute = functools.partial(self._function, *args, **kwargs)
+        return get_or_load(self._cache, key, compute, options, terms)
 
     def _refreshing(self) -> Any:
         def refresh(*args: Any, **kwargs: Any) -> Any:
@@ -177,12 +167,10 @@ class _Cached:
         share = (self._choices.options or NO_OPTIONS).verify_share
         if cache._options.summary()["verifies"] if share is None else share:
             rows = collections.OrderedDict()  # The library must see each hit, to choose those that it checks.
-        follows_arguments = not callable(self._choices.key) and self.rules.has_constant_defaults()
-        prepare = functools.cache(self._prepare)
+        follows_arguments = self.rules.follows_arguments()
         codec, rest = self._typed or cache._codec, self._terms[1:]
 
         def load(key: Key, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-            prepare()
             own = ShelfCodec(shelf, key, codec, self._typed.verbatim if self._typed else ())
             return self._load(key, args, kwargs, tuple.__new__(Terms, (own,) + rest))
 

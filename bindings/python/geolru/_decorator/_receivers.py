@@ -1,110 +1,81 @@
-"""Remembers the `self` of cached methods as it was at its first cached call, and notices later changes.
+"""Writes the `self` of a cached method for its key. Unlike an argument, it may be an object of any class.
 
-A change during a cached method of the object, such as that of a counter, counts as the method's own.
-Looking for changes takes time for each attribute. So it is done on every miss, but only on the first hits and
-on a thinning sample of the rest.
+An ordinary object is known by its class and its attributes, as they are at each call.
 """
-import functools
-import weakref
-from collections.abc import Callable
+import collections.abc
+import dataclasses
 from typing import Any
 
 from .. import _objects
-
-Report = Callable[[str], object]
-
-_FIRST_CALLS_CHECKED = 8
-_CALLS_PER_ATTRIBUTE_MAX = 64  # Bounds the gap between two checks, at a constant cost for each call.
-
-known: dict[int, "Receiver"] = {}
-_running: dict[object, int] = {}  # For each running cached method, the id of its receiver.
+from . import _computed, _keys, _memos
+from ._canonical import name_of, shortened
+from ._keys import NoKey
 
 
-def state_of(receiver: Any) -> dict[str, Any]:
-    state = object.__getstate__(receiver)  # type: ignore[attr-defined]
-    return {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else {**(state or {})}
+def _may_identify(value: Any) -> bool:
+    """A lazy object that has loaded nothing yet has only flags and empty containers."""
+    if isinstance(value, (list, dict, set, tuple, collections.deque)):
+        return bool(value)
+    return value is not None and not isinstance(value, bool)
 
 
-class Receiver:
-    """`text` consists of `parts`. Unless `is_whole`, it follows the text of the content, such as fields."""
+class ReceiverWriter:
+    """`text(receiver)` leaves out the attributes that `ignored` names, and raises TypeError without a key."""
 
-    def __init__(self, text: str, parts: dict[str, str], is_whole: bool, left_out: list[str]) -> None:
-        self.text, self._parts, self.is_whole, self.left_out = text, parts, is_whole, left_out
-        self._calls = self._next_check = 0
+    def __init__(self, ignored: frozenset[str]) -> None:
+        self._ignored = ignored
+        self._memos = _memos.Memos(self._write)
+        self.text = self._memos.text
 
-    def remember(self, receiver: Any, parts_of: Callable[[Any, dict[str, Any]], dict[str, str]]) -> None:
-        self._parts_of = parts_of
-        self.accept(state_of(receiver))
-        self._reference = weakref.ref(receiver, functools.partial(known.pop, id(receiver)))
-        known[id(receiver)] = self
-
-    def accept(self, state: dict[str, Any]) -> None:
-        """Keeps addresses, since attributes may refer to the receiver. The pins guard against their reuse."""
-        self._key_names = [name for name in self._parts if name in state]
-        self._ids = ids = dict(zip(state, map(id, state.values())))
-        self._pins = [weakref.ref(each, functools.partial(ids.pop, name)) if type(each).__weakrefoffset__
-                      else each if issubclass(type(each), (*_objects.SCALARS, *_objects.SHOWN_AS_TEXT))
-                      else None for name, each in state.items()]
-
-    def note_call(self, receiver: Any) -> None:
-        """Checks the first calls, and then doubles the gap between checks."""
-        self._calls = calls = self._calls + 1
-        if calls >= self._next_check:
-            gap_max = _CALLS_PER_ATTRIBUTE_MAX * len(self._ids)
-            self._next_check = calls + (1 if calls < _FIRST_CALLS_CHECKED else min(calls, gap_max))
-            self.check(receiver)
-
-    def check(self, receiver: Any) -> None:
-        """Adds to `left_out` the changes that were made outside cached methods and would change the key."""
-        ids, state, kind = self._ids, state_of(receiver), type(receiver)
-        names = [name for name in state if ids.get(name) != id(state[name])]
-        deleted = [name for name in self._key_names if name not in state]
-        has_changed = names or deleted
-        # If `_ids` has been replaced, a method has ended on another thread meanwhile.
-        if not has_changed or self.left_out or id(receiver) in _running.values() or ids is not self._ids:
-            return
-        self.left_out += [f"that {kind.__name__}.{name} was deleted after the object's first cached call"
-                          for name in deleted if not _objects.is_derived(kind, name)]
-        own = state if self.is_whole else _objects.attributes_of(receiver)
-        rebound = {name: own[name] for name in names if name in own and not _objects.is_derived(kind, name)}
-        self.left_out += [f"that {kind.__name__}.{name} was set after the object's first cached call"
-                          for name, part in self._parts_of(receiver, rebound).items()
-                          if part != self._parts.get(name)]
-        self.accept(state)
-
-
-class _Run:
-    def __init__(self, args: tuple[Any, ...], kwargs: dict[str, Any], on_left_out: Report | None) -> None:
-        self._receiver = args[0] if args else kwargs.get("self")
-        self._on_left_out = on_left_out
-
-    def __enter__(self) -> None:
-        if record := known.get(id(self._receiver)):
-            record.check(self._receiver)
-            if self._on_left_out:
-                for description in record.left_out:
-                    self._on_left_out(description)
-        _running[self] = id(self._receiver)
-
-    def __exit__(self, *exception: object) -> None:
+    def _write(self, receiver: Any) -> str:
         try:
-            if record := known.get(id(self._receiver)):
-                record.accept(state_of(self._receiver))
-        finally:
-            del _running[self]
+            if text := _keys.identity_of(receiver):
+                return text
+            if _keys.has_content(receiver.__class__) and (text := self._by_content(receiver)):
+                return text
+            return self._by_attributes(receiver)
+        except (NoKey, RecursionError) as error:
+            raise _keys.refusal(error, "self") from None
 
+    def _kept(self, attributes: dict[str, Any]) -> dict[str, Any]:
+        return {name: each for name, each in attributes.items() if name not in self._ignored}
 
-def tracked(method: Callable[..., Any], is_async: bool, on_left_out: Report | None) -> Callable[..., Any]:
-    """Returns a form of the method whose own changes to its receiver give no warning.
+    def _by_content(self, receiver: Any) -> str | None:
+        """Writes a receiver that could be an argument. Returns None if its attributes must stand for it."""
+        state, fields = _objects.state_of(receiver), self._kept(_keys.compared_fields(receiver))
+        if any(map(_objects.is_infrastructure, fields.values())):
+            return None
+        try:
+            content = _keys.content_of(receiver, self._ignored)
+        except NoKey:
+            if _objects.has_native_state(receiver.__class__):
+                raise
+            return None
+        own = self._kept(_keys.own_attributes(receiver))
+        text = content + _keys.of_additions(receiver, own)
+        if dataclasses.is_dataclass(receiver) and not isinstance(receiver, collections.abc.Collection):
+            self._remember(text, receiver, state, fields | own)
+        return text
 
-    It passes earlier changes to `on_left_out`, which is None if the receiver is no part of the method's key.
-    """
-    def run(*args: Any, **kwargs: Any) -> Any:
-        with _Run(args, kwargs, on_left_out):
-            return method(*args, **kwargs)
+    def _by_attributes(self, receiver: Any) -> str:
+        kind: Any = type(receiver)
+        state = _objects.state_of(receiver)
+        if _objects.has_native_state(kind):
+            raise NoKey(f"a {kind.__name__}, whose attributes do not show its state")
+        attributes = self._kept(state)
+        for name in ("_sa_instance_state", *_computed.by_cached_properties(receiver, state)):
+            attributes.pop(name, None)
+        parts = _keys.of_attributes(receiver, attributes)
+        if hasattr(kind, "__getattr__") and self._ignored.isdisjoint(state):
+            is_complete = parts and len(parts) == len(attributes)
+            if not is_complete and not any(_may_identify(attributes[name]) for name in parts):
+                raise NoKey(f"a {kind.__name__} that gets its attributes from __getattr__")
+        text = shortened(f"{name_of(kind)}<{','.join(parts.values())}>")
+        self._remember(text, receiver, state, attributes)
+        return text
 
-    async def arun(*args: Any, **kwargs: Any) -> Any:
-        with _Run(args, kwargs, on_left_out):
-            return await method(*args, **kwargs)
-
-    return arun if is_async else run
+    def _remember(self, text: str, receiver: Any, state: dict[str, Any], attributes: dict[str, Any]) -> None:
+        # A proxy can change its target, and a row gets its primary key when it is flushed.
+        if type(receiver) is receiver.__class__ and not _objects.is_row(receiver):
+            inputs = {name: each for name, each in attributes.items() if not _objects.is_infrastructure(each)}
+            self._memos.remember(text, receiver, state, inputs)

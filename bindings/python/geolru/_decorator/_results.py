@@ -1,4 +1,5 @@
 """The stored results of one cached function: the calls that name, write and erase them."""
+import functools
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -6,6 +7,7 @@ from .. import _core, _decisions, _errors, _namespaces
 from .._loads import _terms
 from .._loads._terms import Terms
 from .._options import NO_OPTIONS, EntryOptions, Key, Loaded, WriteToken
+from . import _rows
 from ._arguments import Arguments, Completer
 
 
@@ -39,19 +41,31 @@ class Results:
     def cache_key(self, /, *args: Any, **kwargs: Any) -> Key:
         return next(self._calls(args, kwargs))[0]
 
-    def _keys_to_erase(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[Key, ...]:
-        """Covers every call that the arguments may mean, since a load is cheaper than an old value."""
-        keys = [key for key, _ in self._calls(args, kwargs)]
+    def _keys_to_erase(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[Key, ...] | None:
+        """Covers every call that the arguments may mean, since a load is cheaper than an old value.
+
+        A row may have been read from any replica. Returns None if that makes too many keys to list.
+        """
+        keys = []
+        for key, call in self._calls(args, kwargs):
+            others = _rows.keys_for_all_aliases(functools.partial(self._key_of, *call[0], **call[1]))
+            if others is None:
+                return None
+            keys += [key, *others]
         for key in keys:
             self._on_replaced(key)
         return tuple(dict.fromkeys(keys))
 
     def invalidate(self, /, *args: Any, **kwargs: Any) -> WriteToken:
-        return self._cache._node().erase_many(self._keys_to_erase(args, kwargs))
+        if (keys := self._keys_to_erase(args, kwargs)) is None:
+            return self.invalidate_all()
+        return self._cache._node().erase_many(keys)
 
     async def ainvalidate(self, /, *args: Any, **kwargs: Any) -> WriteToken:
+        if (keys := self._keys_to_erase(args, kwargs)) is None:
+            return await self.ainvalidate_all()
         replica = self._cache._own()
-        return await _decisions.arun(replica, _decisions.erase(replica, self._keys_to_erase(args, kwargs)))
+        return await _decisions.arun(replica, _decisions.erase(replica, keys))
 
     def invalidate_all(self) -> WriteToken:
         assert self._terms.namespace

@@ -11,6 +11,8 @@ from .._loads import _borrowing
 from .._objects import PLAIN
 from .._options import NO_OPTIONS, EntryOptions, Key, as_tags
 from . import _canonical, _functions, _keys
+from ._closure import Closure
+from ._receivers import ReceiverWriter
 
 KeyRule = str | Callable[..., Key] | None
 TagRule = Key | Iterable[Key] | Callable[..., Key | Iterable[Key]]
@@ -74,11 +76,20 @@ class Rules:
         self._names = [each.name for each in self.parameters]
         self.is_method = bool(self._names) and self._names[0] in _RECEIVERS
         self._ignored = frozenset([ignore] if isinstance(ignore, str) else ignore or ())
+        # The name of a parameter means only that parameter. "self.name" means only an attribute.
+        others = [name for name in self._ignored if isinstance(name, str) and name not in self._names]
+        self._ignored_attributes = frozenset(name.removeprefix("self.") for name in others)
+        self.closure = Closure(function, frozenset(others), self._ignored_attributes)
+        self._check_ignored()
+
+    def _check_ignored(self) -> None:
+        key, known = self._key, [*self._names, *self.closure.names]
         has_keywords = any(each.kind == each.VAR_KEYWORD for each in self.parameters)
+        may_be_any = has_keywords or self.is_method or "self" in known
         for name in self._ignored:
-            if not isinstance(name, str) or name not in self._names and not has_keywords:
-                raise ValueError(f"geolru: ignore names {name!r}, which is not a parameter of the function; "
-                                 f"it has: {', '.join(self._names) or 'none'}")
+            if not isinstance(name, str) or name not in known and not may_be_any:
+                raise ValueError(f"geolru: ignore names {name!r}, which is no parameter or captured variable "
+                                 f"of the function; it has: {', '.join(known) or 'none'}")
             if isinstance(key, str) and name in _fields_of(key):
                 raise ValueError(f"geolru: ignore names {name!r}, but the key {key!r} uses it; drop one")
 
@@ -98,8 +109,13 @@ class Rules:
                 places.add(each.name)
         return frozenset(places)
 
-    def has_constant_defaults(self) -> bool:
-        """Returns False if a default that the key uses can change, and with it the key of the same call."""
+    def reads_closure(self) -> bool:
+        return self._key is None and not self.closure.is_empty()
+
+    def follows_arguments(self) -> bool:
+        """Returns True if calls with the same immutable arguments always have the same key."""
+        if callable(self._key) or self.reads_closure():
+            return False
         unused = self.unused()
         return all(each.name in unused or _borrowing.is_immutable(each.default) for each in self.parameters)
 
@@ -128,7 +144,7 @@ class Rules:
         # With bare parameters as its fields, the template is also an f-string, which is faster.
         return f"{general} if '{{' in (geolru_text := f{literal}) or ' at 0x' in geolru_text else geolru_text"
 
-    def for_key(self, on_left_out: Callable[[str], object] = lambda description: None) -> Callable[..., Key]:
+    def for_key(self) -> Callable[..., Key]:
         if isinstance(self._key, str):
             return self._compile(self._filled(self._key), geolru_fill=_fill)
         if callable(self._key):
@@ -138,22 +154,26 @@ class Rules:
                             "key='user:{id}'")
         if getattr(self._function, "__name__", "<lambda>") == "<lambda>":
             raise TypeError("geolru: this function has no name to make keys from; pass key= to cached()")
-        return self._default_key(_keys.KeyWriter(on_left_out))
+        return self._default_key()
 
-    def _default_key(self, key_writer: _keys.KeyWriter) -> Callable[..., Key]:
+    def _default_key(self) -> Callable[..., Key]:
         def part(parameter: inspect.Parameter) -> str:
+            name = parameter.name
             if self.is_method and parameter is self.parameters[0]:
-                return f"{{geolru_receiver({parameter.name})}}"
+                return f"{{geolru_receiver({name})}}"
             if self._ignored and parameter.kind == parameter.VAR_KEYWORD:
-                return f"{{geolru_key(geolru_kept({parameter.name}))}}"
-            writer = f"geolru_ascii if geolru_type({parameter.name}) in geolru_plain else geolru_key"
-            return f"{{({writer})({parameter.name})}}"
+                return f'{{geolru_key(geolru_kept({name}), "{name}")}}'
+            is_plain = f"geolru_type({name}) in geolru_plain"
+            return f'{{geolru_ascii({name}) if {is_plain} else geolru_key({name}, "{name}")}}'
 
         parts = ",".join(part(each) for each in self.parameters if each.name not in self._ignored)
-        is_short = f"geolru_len(geolru_text := f'{{geolru_name}}({parts})') <= {_canonical.LENGTH_MAX}"
+        captured = "{geolru_captured()}" if self.reads_closure() else ""
+        text = f"f'{{geolru_name}}({parts}){captured}'"
+        is_short = f"geolru_len(geolru_text := {text}) <= {_canonical.LENGTH_MAX}"
         return self._compile(f"geolru_text if {is_short} else geolru_shortened(geolru_text)",
                              geolru_name=_functions.name_of(self._function), geolru_len=len,
-                             geolru_key=key_writer.argument, geolru_receiver=key_writer.receiver,
+                             geolru_key=_keys.of_input, geolru_captured=self.closure.text,
+                             geolru_receiver=ReceiverWriter(self._ignored_attributes).text,
                              geolru_ascii=ascii, geolru_type=type, geolru_plain=PLAIN,
                              geolru_kept=functools.partial(_without, self._ignored),
                              geolru_shortened=_canonical.shortened)

@@ -1,5 +1,4 @@
 """Decides whether a load borrows something from its caller, and so must end before the caller goes on."""
-import dataclasses
 import enum
 import functools
 import inspect
@@ -10,22 +9,12 @@ from .. import _objects
 _SCALARS = (*_objects.SCALARS, *_objects.SHOWN_AS_TEXT)
 
 
-def _is_frozen(kind: Any) -> bool:
-    if dataclasses.is_dataclass(kind):
-        return bool(getattr(kind, "__dataclass_params__").frozen)
-    if not _objects.is_model_class(kind):
-        return False
-    if hasattr(kind, "model_config"):
-        return bool(kind.model_config.get("frozen"))
-    return bool(kind.__config__.frozen or not kind.__config__.allow_mutation)
-
-
 def is_immutable(value: Any) -> bool:
     """Returns True if neither the value nor anything in it can change. A proxy can change its target."""
     kind = type(value)
     if kind in _objects.PLAIN or issubclass(kind, (type, enum.Enum)):
         return True
-    if _is_frozen(kind):
+    if _objects.is_frozen(kind):
         parts = [*(_objects.fields_of(value) or {}).values(), *_objects.attributes_of(value).values()]
         return all(map(is_immutable, parts))
     if issubclass(kind, (tuple, frozenset)):
@@ -51,7 +40,7 @@ def loader_borrows(call: functools.partial[Any]) -> bool:
     captured = (getattr(call.func, "__self__", None), *_objects.closure_of(call.func).values())
     return _has_mutable_arguments(call) or any(
         hasattr(type(each), "close") or hasattr(type(each), "aclose")
-        for each in captured if not isinstance(each, _objects.INFRASTRUCTURE))
+        for each in captured if not _objects.is_infrastructure(each))
 
 
 def borrows_nothing(call: functools.partial[Any]) -> bool:
