@@ -90,6 +90,21 @@ def test_set_creates_every_key_but_a_session_of_the_cache_engine(key: str, is_st
         assert cache.has_key(key) == cache.has_key(key, version=2) == is_stored  # noqa: W601
 
 
+@pytest.mark.parametrize("params", [{}, {"KEY_PREFIX": "shop", "VERSION": 7}])
+@pytest.mark.parametrize("engine", ["django.contrib.sessions.backends.cache", "geolru.django_sessions"])
+def test_pages_do_not_evict_sessions(engine: str, params: dict[str, object]) -> None:
+    store = importlib.import_module(engine).SessionStore
+    with override_settings(CACHES={"default": {
+            "BACKEND": "geolru.django.GeolruCache", "LOCATION": f"crawled {engine} {params}",
+            "OPTIONS": {"capacity_bytes": "4MiB"}, **params}}):
+        logins = [store() for _ in range(20)]
+        for login in logins:
+            login["user"] = "Ada"
+            login.save()
+        caches["default"].set_many({f"page:{number}": bytes(10_000) for number in range(2000)})
+        assert [store(login.session_key).get("user") for login in logins] == ["Ada"] * 20
+
+
 @pytest.mark.parametrize("call", ["load", "exists", "save", "create"])
 @pytest.mark.parametrize("is_async", [False, True])
 def test_only_sessions_are_fetched_from_beyond_the_reach_of_the_cache(node, monkeypatch, call, is_async):
