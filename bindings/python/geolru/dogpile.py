@@ -33,7 +33,7 @@ _caches_locks: dict[int, threading.Lock] = {}  # By process id, since a fork may
 
 def _shared_cache(options: dict[str, Any]) -> Cache:
     if isinstance(from_env := options.get("from_env"), str):  # A configuration file has only text.
-        options["from_env"] = is_true(from_env)
+        options["from_env"] = is_true(from_env.strip() or "true")
     identity = repr(sorted(options.items()))
     with _caches_locks.setdefault(os.getpid(), threading.Lock()):
         if identity not in _caches:
