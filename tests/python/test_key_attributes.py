@@ -240,3 +240,35 @@ def test_the_keys_of_objects_stay_those_that_other_workers_make(cache):
              for each in (user, Record(1), Record(logging.getLogger()), Prepared(), holding(1, Items))]
     assert texts == ["m.Ordinary<role='admin',row=types.SimpleNamespace<7>>)", "m.Record(1))", "m.Record<>)",
                      "m.Prepared())", "{}+m.Items<role=1>)"]
+
+
+def test_ignoring_a_keyword_leaves_the_attribute_of_that_name_in_the_key(cache):
+    def method(self, **keywords):
+        return self.role
+
+    cached = cache.cached(ignore="role")(method)
+    assert [cached(holding(role), role=object()) for role in ("admin", "guest")] == ["admin", "guest"]
+
+
+def test_the_error_names_the_attribute_as_ignore_needs_it(cache):
+    def by_name(self, role=None):
+        return 1
+
+    def by_keywords(self, **keywords):
+        return 1
+
+    for method in (by_name, by_keywords):
+        with pytest.raises(TypeError, match='ignore="self.role"'):
+            cache.cached(method)(holding(object()))
+        assert cache.cached(ignore="self.role")(method)(holding(object())) == 1
+
+
+@pytest.mark.parametrize("kind", [dict, collections.defaultdict, collections.OrderedDict, set])
+def test_a_container_may_change_while_its_key_is_written(cache, kind):
+    class OtherThread:
+        def __cache_key__(self):
+            items.clear()
+
+    items = kind()
+    items.update({OtherThread(): 1, OtherThread(): 2})
+    assert cache.cached(shown).cache_key(holding(items)).count("OtherThread") == 2

@@ -259,3 +259,38 @@ def test_the_keys_of_closures_are_the_same_in_every_process():
     """)
     [key] = {output_of(command, {"PYTHONHASHSEED": seed}) for seed in "123"}
     assert "names=set{'a','b','c'}" in key
+
+
+def test_the_attributes_of_a_wrapping_object_are_read_at_each_call(cache):
+    wrapper = Scaled(2, same)
+    cached = cache.cached(wrapper)
+    assert cached(1) == 2
+    wrapper.factor = 3
+    assert cached(1) == 3
+
+
+class Private:
+    def __init__(self, cache, factor):
+        self.factor, self.price = factor, cache.cached(ignore="price")(scaled(1)(self.__price))
+
+    def __price(self, number):
+        return self.factor * number
+
+
+def test_a_wrapped_private_method_is_known_by_its_object(cache):
+    with geolru.Cache() as other:
+        assert Private(cache, 2).price.cache_key(1) != Private(other, 3).price.cache_key(1)
+    assert Private(cache, 3).price(1) == 3
+
+
+def test_a_definition_after_its_overloads_keeps_its_keys(cache):
+    module = {"cached": cache.cached, "scaled": scaled, "overload": typing.overload, "__name__": "shop"}
+    exec("@overload\ndef price(n: int): ...\n@cached\n@scaled(2)\ndef price(n): return n", module)
+    assert module["price"].cache_key(1) == "shop.price(1)"
+
+
+def test_a_reloaded_property_keeps_its_keys(cache):
+    module = {"cached": cache.cached, "scaled": scaled, "__name__": "shop"}
+    for _ in range(2):
+        exec("class Till:\n @property\n @cached\n @scaled(2)\n def sum(self): pass", module)
+        assert module["Till"].sum.fget.cache_key(module["Till"]()) == "shop.Till.sum(shop.Till<>)"

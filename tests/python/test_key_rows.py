@@ -87,3 +87,48 @@ def test_rows_of_a_second_engine_are_refused_unless_a_token_names_it(cache, tmp_
             greeting_at(tenant)
     if int(sqlalchemy.__version__.partition(".")[0]) >= 2:
         assert [greeting_at(tenant, tenant) for tenant in ("acme", "globex")] == ["acme", "globex"]
+
+
+def test_set_and_refresh_leave_no_old_result_for_another_alias():
+    output_of(python(DJANGO + """
+    @cache.cached
+    async def awaited(user):
+        return user.name
+
+    for count in (1, 2, 50):
+        primaries, replicas = [default] * count, [replica] * count
+        for replace in (lambda: names.refresh(*primaries), lambda: names.set(["default"], *primaries)):
+            names(*replicas), names(other)
+            replace()
+            assert set(cache) == {names.cache_key(*primaries), names.cache_key(other)}
+            replica.name += "!"
+            assert names(*replicas) == [replica.name] * count
+        names.invalidate_all()
+
+    asyncio.run(awaited(replica))
+    asyncio.run(awaited.refresh(default))
+    assert list(cache) == [awaited.cache_key(default)]
+    """))
+
+
+def test_another_driver_or_password_is_no_other_database(cache):
+    class User(sqlalchemy.orm.declarative_base()):
+        __tablename__ = "users"
+        id = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
+
+    @cache.cached
+    def number(user):
+        return user.id
+
+    def number_at(url):
+        engine = sqlalchemy.create_engine("sqlite://")
+        User.metadata.create_all(engine)
+        engine.url = sqlalchemy.engine.make_url(url)
+        with sqlalchemy.orm.Session(engine) as session:
+            user = session.merge(User(id=1))
+            session.flush()
+            return number(user)
+
+    assert number_at("postgresql://app:old@db/shop") == number_at("postgresql+asyncpg://app:new@db/shop") == 1
+    with pytest.raises(TypeError, match="several databases"):
+        number_at("postgresql://app:new@db/other")

@@ -154,10 +154,14 @@ class _Cached:
 
     def _refreshing(self) -> Any:
         def refresh(*args: Any, **kwargs: Any) -> Any:
-            return self._load(self._key_of(*args, **kwargs), args, kwargs, self._terms._replace(reloads=True))
+            key = self._key_of(*args, **kwargs)
+            self._results.erase_other_aliases(key, (args, kwargs))
+            return self._load(key, args, kwargs, self._terms._replace(reloads=True))
 
         async def arefresh(*args: Any, **kwargs: Any) -> Any:
-            return await refresh(*args, **kwargs)
+            await self._results.aerase_other_aliases(self._key_of(*args, **kwargs), (args, kwargs))
+            key = self._key_of(*args, **kwargs)  # Another task may have changed an input meanwhile.
+            return await self._load(key, args, kwargs, self._terms._replace(reloads=True))
 
         return arefresh if self._is_async else refresh
 

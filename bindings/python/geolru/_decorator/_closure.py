@@ -19,18 +19,24 @@ class Closure:
     stands for them, as it does for the global variables that the function reads.
     """
 
-    def __init__(self, function: Any, ignored: frozenset[str], ignored_attributes: frozenset[str]) -> None:
+    def __init__(self, function: Any, ignored: frozenset[str], receivers: ReceiverWriter) -> None:
         layers = _layers.layers_of(function)
         cells = [each for layer in layers for each in _layers.cells_of(layer).items()]
         self.names = [name for name, _ in cells]
         own = list(_layers.cells_of(layers[-1]).items())
         self.omits_decorators = len(cells) > len(own) and _layers.is_definition(function)
-        self._cells = [each for each in (own if self.omits_decorators else cells) if each[0] not in ignored]
-        self._receivers = ReceiverWriter(ignored_attributes)
+        self._layers, self._ignored = layers[-1:] if self.omits_decorators else layers, ignored
+        self._cells = self._find_cells()
+        self._has_copies = any(map(_layers.has_attributes, self._layers))
+        self._receivers = receivers
         # The function's name implies an object of the function's own class that has no attributes.
         self._implied_self = _functions.name_of(layers[-1]).rpartition(".")[0] + "<>"
         # A text, and the constant in each cell from which it was made.
         self._memo: tuple[str, list[tuple[types.CellType, Any]]] | None = None
+
+    def _find_cells(self) -> list[tuple[str, types.CellType]]:
+        return [(name, cell) for layer in self._layers for name, cell in _layers.cells_of(layer).items()
+                if name not in self._ignored]
 
     def is_empty(self) -> bool:
         return not self._cells
@@ -46,11 +52,12 @@ class Closure:
         return self._write()
 
     def _write(self) -> str:
-        variables = [(name, cell, _layers.content_of(cell)) for name, cell in self._cells]
+        cells = self._find_cells() if self._has_copies else self._cells
+        variables = [(name, cell, _layers.content_of(cell)) for name, cell in cells]
         inputs = [(name, value) for name, _, value in variables if _needs_key(value)]
         parts = ",".join(filter(None, (self._part(name, value) for name, value in inputs)))
         text = f"[{parts}]" if parts else ""
-        is_constant = all(_memos.is_constant(value) for _, value in inputs)
+        is_constant = not self._has_copies and all(_memos.is_constant(value) for _, value in inputs)
         self._memo = (text, [(cell, value) for _, cell, value in variables]) if is_constant else None
         return text
 

@@ -11,7 +11,7 @@ import functools
 import threading
 import types
 import typing
-from collections.abc import Collection, Mapping, Set
+from collections.abc import Callable, Collection, Mapping, Set
 from typing import Any
 
 from .. import _objects
@@ -21,6 +21,7 @@ from . import _computed, _functions, _layers, _rows
 from ._canonical import name_of
 
 _PADDING_MAX = 64
+_DICTS = (dict, collections.defaultdict, collections.OrderedDict, collections.Counter)
 _NO_DATA = "§"  # Begins the text of a function, module or lock. `ascii` escapes it in the text of data.
 
 
@@ -31,10 +32,14 @@ class NoKey(Exception):
         self.description, self.advice, self.path = description, advice, ""
 
 
-def refusal(error: NoKey | RecursionError, name: str, role: str = "") -> TypeError:
+def refusal(error: NoKey | RecursionError, name: str, role: str = "",
+            is_parameter: Callable[[str], bool] = lambda name: False) -> TypeError:
     """Returns the error for the caller, about the input with this name and role."""
     why = error if isinstance(error, NoKey) else NoKey("a value that contains itself")
-    ignored = why.path.split(".")[1] if why.path and not role else name
+    ignored = name
+    if why.path and not role:
+        attribute = why.path.split(".")[1]
+        ignored = f"{name}.{attribute}" if is_parameter(attribute) else attribute
     return TypeError(
         f"geolru: {role}{name}{why.path} has no key that is the same in every process, because of "
         f"{why.description}. {why.advice}Pass a key to cached(), as in key=\"user:{{user.id}}\", or pass "
@@ -125,7 +130,8 @@ def identity_of(value: Any) -> str | None:
     if _objects.is_row(value) and (identity := _objects.identity_of_row(value)) is not None:
         if _rows.is_ambiguous(value):
             raise NoKey(f"rows of {kind.__name__} from several databases",
-                        "Name each database with the execution option identity_token of SQLAlchemy 2. ")
+                        "Name each tenant's database with the execution option identity_token of "
+                        "SQLAlchemy 2. For replicas or the databases of tests, use __cache_key__. ")
         return f"{name_of(kind)}<{_text(identity)}>"
     if hasattr(kind, "_meta") and getattr(value, "pk", None) is not None:  # A saved model of Django.
         return f"{name_of(kind)}<{_text(value.pk)}{_rows.alias_of(value)}>"
@@ -158,7 +164,7 @@ def content_of(value: Any, ignored: Collection[str] = ()) -> str:
     if isinstance(value, Mapping):
         return _mapping(value)
     if isinstance(value, Set):
-        return "set{" + ",".join(sorted(map(_text, value))) + "}"
+        return "set{" + ",".join(sorted(map(_text, tuple(value)))) + "}"
     if isinstance(value, SHOWN_AS_TEXT):
         return f"{kind.__name__}<{_shown(value)!a}>"
     if (is_dataclass := dataclasses.is_dataclass(kind)) or _objects.is_model_class(kind):
@@ -177,6 +183,8 @@ def _scalar(value: Any) -> str | None:
 
 
 def _mapping(mapping: Any) -> str:
+    if type(mapping) in _DICTS:
+        mapping = mapping.copy()  # Another thread may change an attribute while its items are written.
     # The multi-dicts of Django, Werkzeug and Starlette have `getlist`. Those of aiohttp have `getall`.
     get_all = getattr(mapping.__class__, "getlist", None) or getattr(mapping.__class__, "getall", None)
     entries = []

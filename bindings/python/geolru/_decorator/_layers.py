@@ -53,6 +53,11 @@ def cells_of(layer: Any) -> dict[str, types.CellType]:
     return {name: cell for name, cell in cells.items() if content_of(cell) is not inner}
 
 
+def has_attributes(layer: Any) -> bool:
+    """Returns True for a callable object with attributes, of which `cells_of` returns only copies."""
+    return not isinstance(layer, (*_FUNCTIONS, functools.partial)) and bool(_held_by(layer))
+
+
 def content_of(cell: types.CellType) -> Any:
     """Returns the cell itself if its variable has no value."""
     try:
@@ -115,14 +120,20 @@ def is_global(function: Any) -> bool:
 def is_definition(function: Any) -> bool:
     """Returns True for a function of a module or class with the decorators that stand above its `def`.
 
-    While those decorators run, the name means nothing yet, or the function from before the module's reload.
+    While those decorators run, the name means nothing yet, an overload, or the function from before the
+    module's reload.
     """
-    innermost, bearer = layers_of(function)[-1], _bearer_of_name(function)
+    *wrappers, innermost = layers_of(function)
     if not inspect.isfunction(innermost) or "<" in innermost.__qualname__:
         return False
+    if any(isinstance(layer, _BOUND) for layer in wrappers):
+        return False
+    bearer = _bearer_of_name(function)
+    if isinstance(bearer, property):
+        bearer = bearer.fget
     if bearer is None or bearer is function:
         return True
     former = getattr(layers_of(bearer)[-1], "__code__", None)
     if former is None or former is innermost.__code__:
         return False
-    return bool(former.co_qualname == innermost.__code__.co_qualname)
+    return former.co_qualname in (innermost.__code__.co_qualname, "_overload_dummy")

@@ -20,10 +20,15 @@ def _may_identify(value: Any) -> bool:
 
 
 class ReceiverWriter:
-    """`text(receiver)` leaves out the attributes that `ignored` names, and raises TypeError without a key."""
+    """`text(receiver)` leaves out the attributes that `ignore` names, and raises TypeError without a key.
 
-    def __init__(self, ignored: frozenset[str]) -> None:
-        self._ignored = ignored
+    `is_parameter(name)` returns True if that name in `ignore` means a parameter, and so no attribute.
+    """
+
+    def __init__(self, ignore: frozenset[str], is_parameter: collections.abc.Callable[[str], bool]) -> None:
+        self._ignored = frozenset(name.removeprefix("self.") for name in ignore
+                                  if name.startswith("self.") or not is_parameter(name))
+        self._is_parameter = is_parameter
         self._memos = _memos.Memos(self._write)
         self.text = self._memos.text
 
@@ -35,7 +40,7 @@ class ReceiverWriter:
                 return text
             return self._by_attributes(receiver)
         except (NoKey, RecursionError) as error:
-            raise _keys.refusal(error, "self") from None
+            raise _keys.refusal(error, "self", is_parameter=self._is_parameter) from None
 
     def _kept(self, attributes: dict[str, Any]) -> dict[str, Any]:
         return {name: each for name, each in attributes.items() if name not in self._ignored}

@@ -75,6 +75,22 @@ class Results:
     async def ainvalidate_all(self) -> WriteToken:
         return await _decisions.in_thread(self.invalidate_all)
 
+    def _drop_other_aliases(self, key: Key, call: Arguments) -> list[Key]:
+        others = _rows.keys_for_other_aliases(functools.partial(self._key_of, *call[0], **call[1]), key)
+        for other in others:
+            self._on_replaced(other)
+        return others
+
+    def erase_other_aliases(self, key: Key, call: Arguments) -> None:
+        """Called before a result is replaced, so that the rows of a replica do not keep the old result."""
+        if others := self._drop_other_aliases(key, call):
+            self._cache._node().erase_many(tuple(others))
+
+    async def aerase_other_aliases(self, key: Key, call: Arguments) -> None:
+        if others := self._drop_other_aliases(key, call):
+            replica = self._cache._own()
+            await _decisions.arun(replica, _decisions.erase(replica, others))
+
     def set(self, value: Any, /, *args: Any, **kwargs: Any) -> WriteToken:
         key, call = next(self._calls(args, kwargs))
         replica, options = self._cache._own(), self._options_of(*call[0], **call[1]) or NO_OPTIONS
@@ -84,6 +100,7 @@ class Results:
             row = _terms.encoded(replica, result, options, self._terms, is_write=True)
         except _terms.Unstorable:
             row = None
+        self.erase_other_aliases(key, call)
         self._on_replaced(key)
         if row is None:
             return replica.node.erase(key)

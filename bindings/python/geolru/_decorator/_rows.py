@@ -33,13 +33,19 @@ def alias_of(row: Any) -> str:
     return "" if alias in (None, _DEFAULT_ALIAS) else f"@{alias!a}"
 
 
+def _database_of(bind: Any) -> object:
+    """Leaves out the driver and the password, which differ in an asynchronous engine or after a rotation."""
+    url, schemas = bind.engine.url, bind.get_execution_options().get("schema_translate_map")
+    return url.get_backend_name(), url.username, url.host, url.port, url.database, url.query, schemas
+
+
 def is_ambiguous(row: Any) -> bool:
     """Returns True if a row of SQLAlchemy has no token, and its class has had rows from several databases."""
     kind, state = row.__class__, row._sa_instance_state
     if state.identity_token is not None:
         return False
     if state.session is not None and (bind := attempt(state.session.get_bind, state.mapper)) is not None:
-        database = bind.engine.url, bind.get_execution_options().get("schema_translate_map")
+        database = _database_of(bind)
         if _databases.setdefault(kind, database) != database:
             _databases[kind] = _SEVERAL
     return _databases.get(kind) is _SEVERAL
@@ -70,3 +76,11 @@ def keys_for_all_aliases(make_key: Callable[[], Key]) -> list[Key] | None:
         return None
     return [_with_aliases(make_key, itertools.cycle(choice).__next__)
             for choice in itertools.product(aliases, repeat=rows)]
+
+
+def keys_for_other_aliases(make_key: Callable[[], Key], own: Key) -> list[Key]:
+    """Returns the other keys of a call. If these are too many, returns those whose rows share one alias."""
+    if (keys := keys_for_all_aliases(make_key)) is None:
+        aliases = sys.modules["django.db"].connections
+        keys = [_with_aliases(make_key, itertools.repeat(alias).__next__) for alias in aliases]
+    return [key for key in dict.fromkeys(keys) if key != own]

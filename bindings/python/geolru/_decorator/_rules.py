@@ -76,16 +76,17 @@ class Rules:
         self._names = [each.name for each in self.parameters]
         self.is_method = bool(self._names) and self._names[0] in _RECEIVERS
         self._ignored = frozenset([ignore] if isinstance(ignore, str) else ignore or ())
+        self._has_keywords = any(each.kind == each.VAR_KEYWORD for each in self.parameters)
         # The name of a parameter means only that parameter. "self.name" means only an attribute.
-        others = [name for name in self._ignored if isinstance(name, str) and name not in self._names]
-        self._ignored_attributes = frozenset(name.removeprefix("self.") for name in others)
-        self.closure = Closure(function, frozenset(others), self._ignored_attributes)
+        names, has_keywords = self._names, self._has_keywords
+        others = frozenset(name for name in self._ignored if isinstance(name, str) and name not in names)
+        self._receivers = ReceiverWriter(others, lambda name: has_keywords or name in names)
+        self.closure = Closure(function, others, self._receivers)
         self._check_ignored()
 
     def _check_ignored(self) -> None:
         key, known = self._key, [*self._names, *self.closure.names]
-        has_keywords = any(each.kind == each.VAR_KEYWORD for each in self.parameters)
-        may_be_any = has_keywords or self.is_method or "self" in known
+        may_be_any = self._has_keywords or self.is_method or "self" in known
         for name in self._ignored:
             if not isinstance(name, str) or name not in known and not may_be_any:
                 raise ValueError(f"geolru: ignore names {name!r}, which is no parameter or captured variable "
@@ -173,7 +174,7 @@ class Rules:
         return self._compile(f"geolru_text if {is_short} else geolru_shortened(geolru_text)",
                              geolru_name=_functions.name_of(self._function), geolru_len=len,
                              geolru_key=_keys.of_input, geolru_captured=self.closure.text,
-                             geolru_receiver=ReceiverWriter(self._ignored_attributes).text,
+                             geolru_receiver=self._receivers.text,
                              geolru_ascii=ascii, geolru_type=type, geolru_plain=PLAIN,
                              geolru_kept=functools.partial(_without, self._ignored),
                              geolru_shortened=_canonical.shortened)
