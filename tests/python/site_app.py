@@ -34,7 +34,7 @@ def make_django() -> Any:
 def make_flask() -> Any:
     import flask
     import flask_caching
-    app = flask.Flask(__name__, instance_path=os.getcwd())
+    app = flask.Flask(SITE.get("name", __name__), instance_path=os.getcwd())
     url = f"postgresql://user:{secrets.token_hex(4)}/#?@{HOST}/{NAME}" if HOST else f"sqlite:///{NAME}"
     app.config.update(SECRET_KEY=SECRET_KEY, SQLALCHEMY_DATABASE_URI=NAME and url,
                       CACHE_TYPE="geolru.flask.GeolruCache", CACHE_OPTIONS=SITE.get("options"),

@@ -143,6 +143,12 @@ def test_other_processes_are_local_unless_a_worker_answers(start: Start, framewo
     assert worker.ask("cache.get('price')") is None and worker.log() == ""
 
 
+def test_two_flask_applications_of_a_site_keep_their_pages_apart(start: Start) -> None:
+    """Flask-Caching's key for a view has only the path, so it is the same in both applications."""
+    shop, admin, sibling = (start("flask", workers=2, name=name) for name in ("shop", "admin", "admin"))
+    assert not shares_with(admin, shop) and shares_with(admin, sibling)
+
+
 def test_a_flask_application_under_test_does_not_follow_its_site(start: Start) -> None:
     start("flask", workers=2).ask("cache.set('price', 3)")
     assert (start("flask").role(), start("flask", config={"TESTING": True}).role()) == ("follower", "local")

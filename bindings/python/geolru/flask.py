@@ -62,11 +62,13 @@ class GeolruCache(BaseCache):  # type: ignore
     """`add` and `inc` are atomic within a healthy region. `cache` is the underlying geolru.Cache."""
 
     def __init__(self, default_timeout: int = 300, key_prefix: str = "", geolru_url: str | None = None,
-                 *, _site: Site | None = None, **options: Any) -> None:
+                 *, _site: Site | None = None, _application: str = "", **options: Any) -> None:
         super().__init__(default_timeout=default_timeout)  # type: ignore
         self._prefix = key_prefix
         namespace = _namespaces.tag_of("flask", key_prefix)
-        self.cache: Cache = _backend.make_site_cache(_known(options), geolru_url or None, _site, namespace)
+        # A view's key has only its path, so two applications of one site must not meet at one address.
+        name = f"{namespace} of {_application}"
+        self.cache: Cache = _backend.make_site_cache(_known(options), geolru_url or None, _site, name)
         self._entries = _backend.Backend(self.cache, namespace)
 
     @classmethod
@@ -74,7 +76,7 @@ class GeolruCache(BaseCache):  # type: ignore
                 kwargs: Mapping[str, Any]) -> "GeolruCache":
         options: dict[str, Any] = {"key_prefix": config.get("CACHE_KEY_PREFIX") or "",
                                    "geolru_url": config.get("CACHE_GEOLRU_URL"), **kwargs}
-        return cls(*args, _site=_site_of(app, config), **options)
+        return cls(*args, _site=_site_of(app, config), _application=getattr(app, "name", ""), **options)
 
     def _key(self, key: Any) -> str:
         return f"{self._prefix}{key}"
