@@ -93,3 +93,11 @@ def test_tests_join_the_cluster_that_their_settings_name(node: Callable[..., geo
     run_tests(tmp_path, "manage.py test", "key", {"LOCATION": f"geolru://{address_of(member)}"},
               GEOLRU_CLUSTER="production")
     assert member.fetch(":1:price", timeout=PATIENCE) == "of a test"
+
+
+def test_tests_of_a_follower_are_local_if_only_variables_name_its_members(
+        node: Callable[..., geolru.Cache], tmp_path: pathlib.Path) -> None:
+    live = node(codec="pickle", serve_followers=True)
+    live.set(":1:price", 3)
+    run_tests(tmp_path, "manage.py test", "key", {"OPTIONS": {"follow": True}}, GEOLRU_SEEDS=address_of(live))
+    assert live.get(":1:price") == 3

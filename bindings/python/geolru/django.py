@@ -65,9 +65,17 @@ def _alias_of(params: Params) -> str:
                  if (location_of(other), options_of(other)) == (location_of(params), options_of(params))), "")
 
 
+def _options_for_tests(params: Params) -> dict[str, Any]:
+    """Tests ignore the variables, so a follower whose members only the variables name becomes local."""
+    options = options_of(params) | {"from_env": False}
+    if not (url_of(params) or options.get("seeds") or options.get("listen")):
+        options.pop("follow", None)
+    return options
+
+
 def _make_cache(params: Params, is_under_test: bool) -> SiteCache:
     if is_under_test:
-        return _backend.make_cache(options_of(params) | {"from_env": False}, url_of(params))
+        return _backend.make_cache(_options_for_tests(params), url_of(params))
     name = _namespaces.tag_of("django", name_of(params) or _alias_of(params))
     return _backend.make_site_cache(options_of(params), url_of(params), _django_settings.site(), name)
 
