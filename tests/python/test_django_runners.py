@@ -87,6 +87,15 @@ def test_tests_do_not_join_the_workers_of_their_site(start: Start, port: int, ru
     assert worker.role() == "member" and worker.ask("cache.get('price')") == 3
 
 
+def test_tests_take_no_secret_from_the_variables(start: Start, port: int,  # noqa: F811
+                                                 tmp_path: pathlib.Path) -> None:
+    options, variables = {"listen": f"0.0.0.0:{port}"}, {"GEOLRU_SECRET": secrets.token_hex()}
+    worker = start("django", workers=2, options=options, variables=variables)
+    worker.ask("cache.set('price', 3)")
+    run_tests(tmp_path, "manage.py test", "key", {"OPTIONS": options}, **variables)
+    assert worker.ask("cache.get('price')") == 3
+
+
 def test_tests_join_the_cluster_that_their_settings_name(node: Callable[..., geolru.Cache],
                                                          tmp_path: pathlib.Path) -> None:
     member = node(codec="pickle", serve_followers=True)

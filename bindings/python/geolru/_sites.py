@@ -43,6 +43,12 @@ class Site:
         return "127." + ".".join(str(1 + byte % 254) for byte in self._digest(f"host {cache_name}")[:3])
 
 
+def needs_secret_variable(given: Mapping[str, Any]) -> bool:
+    """Returns whether the library would read GEOLRU_SECRET for `listen`, which it does despite `from_env`."""
+    has_security = any(map(given.get, ("secrets", "secret_file", "tls", "tls_certificate", "insecure")))
+    return not has_security and not _LOOPBACK.fullmatch(_options.text_of("listen", given, False))
+
+
 def _answers(host: str) -> bool:
     with socket.socket() as probe:
         probe.settimeout(_PROBE_SECONDS)

@@ -29,7 +29,7 @@ from ._django_settings import Params, location_of, may_share_cluster, name_of, o
 from ._loads._terms import bare
 from ._process import logger
 from ._replica import MISSING
-from ._sites import SiteCache
+from ._sites import SiteCache, needs_secret_variable
 
 _ADDRESS = re.compile(r"://|^unix:|\.sock$|^localhost$|^\d+(\.\d+){3}$|^(\[.*\]|[\w.-]*):\d{2,5}(/\d+)?$")
 
@@ -66,10 +66,12 @@ def _alias_of(params: Params) -> str:
 
 
 def _options_for_tests(params: Params) -> dict[str, Any]:
-    """Tests ignore the variables, so a follower whose members only the variables name becomes local."""
+    """Tests ignore the variables, so a cache that needs them to reach its cluster becomes local."""
     options = options_of(params) | {"from_env": False}
-    if not (url_of(params) or options.get("seeds") or options.get("listen")):
-        options.pop("follow", None)
+    if url_of(params) or options.get("seeds"):
+        return options
+    if not options.get("listen") or needs_secret_variable(options):
+        return options | {"listen": None, "advertise": None, "follow": None}
     return options
 
 
