@@ -12,6 +12,8 @@
 #include <type_traits>
 #include <utility>
 
+#include <geolru/standard.hpp>
+
 namespace geolru::detail {
 
 template <typename T>
