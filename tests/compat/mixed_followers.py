@@ -151,9 +151,9 @@ def start_region(world, wire, versions):
     return members
 
 
-def follow(world, version, address, members):
+def follow(world, version, address, members, flags=()):
     """Returns a follower of the first member that holds copies of old values, and knows both members."""
-    follower = Follower(world, version, address, ["--seeds", members[1].address])
+    follower = Follower(world, version, address, ["--seeds", members[1].address, *flags])
     follower.wait_for("cache.health().member", members[0].name)
     follower.expect("[cache.get(key) for key in ('set', 'erased', 'only-read')]", ["old"] * 3)
     return follower
@@ -182,7 +182,8 @@ def add_crash(follows, crashes, stays):
     def _(world):
         with Wire(0) as wire:
             first, second = members = start_region(world, wire, (crashes, stays))
-            follower = follow(world, follows, first.address, members)
+            # A confirmed write would wait until the second member has it, so the crash could not lose it.
+            follower = follow(world, follows, first.address, members, ["--confirm-writes", "false"])
             wire.change = lambda data, to_target: []
             follower("[cache.set('set', b'new'), cache.erase('erased')]")
             expect(holds(first, "set", "new") and lacks(first, "erased"), "the member lacks the writes")

@@ -34,7 +34,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--json", action="store_true")
     parser.add_argument("--dogpile", action="store_true", help="open the cache by dogpile.cache, as `region`")
-    for flag in ("--name", "--region", "--listen", "--seeds", "--secrets", "--cluster"):
+    for flag in ("--name", "--region", "--listen", "--seeds", "--secrets", "--cluster", "--confirm-writes"):
         parser.add_argument(flag)
     options = {name: value for name, value in vars(parser.parse_args()).items() if name != "json" and value}
     logging.basicConfig(level=logging.INFO)
