@@ -9,6 +9,7 @@ endif
 
 core_sources = files(
   'core/atomic.cpp',
+  'core/attributes.cpp',
   'core/call.cpp',
   'core/callbacks.cpp',
   'core/convert.cpp',

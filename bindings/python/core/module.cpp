@@ -7,6 +7,7 @@
 
 #include <geolru/version.hpp>
 
+#include "bindings/python/core/attributes.hpp"
 #include "bindings/python/core/call.hpp"
 #include "bindings/python/core/mailbox.hpp"
 #include "bindings/python/core/node.hpp"
@@ -53,8 +54,9 @@ Ref create_module() {
       PyModule_AddObjectRef(module.get(), "MISSING", missing) != 0 ||
       PyModule_AddStringConstant(module.get(), "version", GEOLRU_VERSION) != 0)
     throw ErrorIsSet{};
-  for (const auto define : {define_mailbox, define_call, define_options, define_node, define_atomic,
-                            define_watch, define_reader, define_shelf, define_test_cluster})
+  for (const auto define :
+       {define_mailbox, define_call, define_options, define_node, define_atomic, define_watch, define_reader,
+        define_shelf, define_test_cluster, define_attributes})
     define(module.get());
   return module;
 }

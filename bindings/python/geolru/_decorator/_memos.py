@@ -6,7 +6,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from .. import _objects
+from .. import _core, _objects
 
 T = TypeVar("T")
 
@@ -45,10 +45,9 @@ class _Memo:
         self.kind = kind = type(receiver)
         has_slots = any(vars(base).get("__slots__") for base in kind.__mro__) or not kind.__dictoffset__
         self.state_of: Any = _objects.state_of if has_slots else vars
-        self.size = len(state)
-        self.inputs = tuple(inputs.items())
-        # The other attributes may refer to the receiver, which their values would keep alive.
-        self.others = tuple((name, type(each)) for name, each in state.items() if name not in inputs)
+        # The attributes that are no inputs may refer to the receiver, which their values would keep alive.
+        self.expected = tuple(part for name, each in state.items() for part in (
+            (name, each, None) if name in inputs else (name, _core.MISSING, type(each))))
 
 
 class Memos:
@@ -65,18 +64,8 @@ class Memos:
         if (found := self._memos.get(id(receiver))) is None:
             return self._write(receiver)
         memo = found[0]
-        if type(receiver) is not memo.kind or len(state := memo.state_of(receiver)) != memo.size:
-            return self._write(receiver)
-        try:
-            for name, constant in memo.inputs:
-                if state[name] is not constant:
-                    return self._write(receiver)
-            for name, kind in memo.others:
-                if type(state[name]) is not kind:
-                    return self._write(receiver)
+        if type(receiver) is memo.kind and _core.has_attributes(memo.state_of(receiver), memo.expected):
             return memo.text
-        except KeyError:  # Another attribute has taken the place of this one.
-            pass
         return self._write(receiver)
 
     def remember(self, text: str, receiver: Any, state: dict[str, Any], inputs: dict[str, Any]) -> None:
