@@ -1,7 +1,6 @@
-#include "bindings/python/core/attributes.hpp"
-
-#include "bindings/python/core/box.hpp"
-#include "bindings/python/core/convert.hpp"
+// bindings/python/core/attributes.cpp – compares an object's attributes with those from which the decorator made its key.
+// Every hit of a cached method makes this comparison, and a loop in Python is too slow for an object with many attributes.
+#include "bindings/python/core/node.hpp"
 
 namespace geolru::python {
 namespace {
@@ -11,7 +10,8 @@ bool is_same_name(PyObject* one, PyObject* other) {
          (PyUnicode_Check(one) && PyUnicode_Check(other) && PyUnicode_Compare(one, other) == 0);
 }
 
-/// Runs no Python code, so no other thread can change the dict meanwhile.
+/// Returns whether the dict `state` matches the tuple `expected`, whose layout `_core.pyi` describes. The loop calls no
+/// Python code and so keeps the GIL, which prevents other threads from changing the dict during the iteration.
 Ref has_attributes(Arguments arguments) {
   PyObject* const state = arguments[0];
   PyObject* const expected = arguments[1];

@@ -7,7 +7,6 @@
 
 #include <geolru/version.hpp>
 
-#include "bindings/python/core/attributes.hpp"
 #include "bindings/python/core/call.hpp"
 #include "bindings/python/core/mailbox.hpp"
 #include "bindings/python/core/node.hpp"

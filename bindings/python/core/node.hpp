@@ -86,6 +86,8 @@ void define_shelf(PyObject* module);
 void define_reader(PyObject* module);
 /// Adds `_core.TestCluster`.
 void define_test_cluster(PyObject* module);
+/// Adds `_core.has_attributes`.
+void define_attributes(PyObject* module);
 
 /// The methods of `_core.Node` that take a Python function.
 [[nodiscard]] Methods callback_methods();
