@@ -121,6 +121,14 @@ def test_an_attribute_in_the_place_of_an_ignored_one_counts(cache):
     assert method.cache_key(user) != before
 
 
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_value_in_the_place_of_a_lock_counts(cache, kind):
+    key_of, user = cache.cached(shown).cache_key, holding(threading.Lock(), kind)
+    before = key_of(user)
+    user.role = "admin"
+    assert key_of(user) == key_of(holding("admin", kind)) != before
+
+
 def test_ignoring_a_parameter_leaves_the_attribute_of_that_name_in_the_key(cache):
     def method(self, role):
         pass
