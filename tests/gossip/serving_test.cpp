@@ -145,6 +145,28 @@ TEST_CASE("serving: a member turns followers away after a stall, but not after i
   CHECK(follower.hung_up == stalls);
 }
 
+TEST_CASE_METHOD(Served, "serving: a waiting load does not bring back the time of a wrong clock",
+                 "[follow]") {
+  for (const CallId id : {CallId{1}, CallId{2}}) {
+    wires.say(odd, FollowerCall{.id = id,
+                                .operation = {.key = "k"},
+                                .terms = {.timeout = 2s},
+                                .forwarded = forwarded::Load{},
+                                .time = member.store->clock().last()});
+    wires.run(10ms);
+  }
+  member.wall_offset = -hour;
+  wires.act(member, [](Engine& engine, Now now) { engine.clock_stepped(now, {-hour}); });
+  REQUIRE(member.stats().lives_from_nothing == 1);
+  // The failure of the first load lets the second one run, before the member has hung up on its followers.
+  wires.say(odd, FollowerCall{.id = CallId{3},
+                              .operation = {.key = "k"},
+                              .forwarded = forwarded::Loaded{CallId{1}, LoadResult::Kind::failed}});
+  CHECK(member.store->clock().ahead_of(wires.wall(member)) <= 1s);
+  wires.run(1s);
+  CHECK(member.stats().lives_from_nothing == 1);
+}
+
 TEST_CASE("serving: a faulty follower loses only its own link", "[follow]") {
   Served fleet;
   SECTION("garbage") { fleet.wires.say_bytes(fleet.odd, std::vector<std::byte>(64, std::byte{0xff})); }

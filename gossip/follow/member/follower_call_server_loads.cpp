@@ -88,9 +88,10 @@ void FollowerCallServer::grant_first(Now now, Flights::iterator flight) {
 void FollowerCallServer::grant(Now now, std::string_view key, const Claimant& claimant) {
   Follower* const follower = asker_of(claimant.call);
   if (follower == nullptr) return;
-  if (grants_
-          .emplace(claimant.call,
-                   Grant{follower->link, caller_store_.begin_load(key, now.wall, claimant.floor)})
+  // The load lifts the clock above its floor. If this node has restarted a wrong clock while the call waited,
+  // the floor is a time of that clock.
+  const Hlc floor = std::min(claimant.floor, store_.clock().last());
+  if (grants_.emplace(claimant.call, Grant{follower->link, caller_store_.begin_load(key, now.wall, floor)})
           .second)
     ++follower->calls;
   // The answer includes the key's old value, if any, which the follower may use as a stale fallback.
