@@ -1,6 +1,7 @@
 """The numbered subdirectories of `snapshot_dir`, one for each node of a host."""
 import contextlib
 import errno
+import glob
 import os
 import stat
 from collections.abc import Callable
@@ -16,6 +17,11 @@ def _written_at(directory: bytes, name: bytes) -> int:
         return os.lstat(os.path.join(directory, name)).st_mtime_ns
     except OSError:
         return 0
+
+
+def has_member(parent: bytes) -> bool:
+    """Returns whether a member of a cluster has run in one of the subdirectories."""
+    return bool(parent and glob.glob(b"*/members", root_dir=parent))
 
 
 def open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: bytes,
