@@ -84,14 +84,17 @@ class SiteCache(Cache):
     def _join_workers(self, site: Site, name: str) -> None:
         """Without `listen`, workers are the members. Other processes follow them, or else stay local."""
         host, workers = site.host(name), _servers.worker_count()
-        finds_member = workers <= 1 and _answers(host)
-        # A local cache would discard the snapshot of stopped workers, so this process takes their place.
-        has_had_member = _snapshots.has_member(self._options.summary()["snapshot_dir"])
-        if not (workers > 1 or finds_member or has_had_member):
+        if workers > 1 or _answers(host):
+            self._meet_at(f"{host}:{_PORT}", site)
+            # A server's only worker must not follow, since the members may be the workers that it replaces.
+            self._options.set("serve_followers" if workers else "follow", "true")
+        elif not workers and _snapshots.was_saved_by_member(self._options.summary()["snapshot_dir"]):
+            # A local cache would discard the snapshot of the stopped workers. This member does not take their
+            # port, because other commands would then follow it, and have no member once it has ended.
+            self._meet_at(f"{host}:0", site)
+            self._options.set("seeds", f"{host}:{_PORT}")
+        else:
             return
-        self._meet_at(f"{host}:{_PORT}", site)
-        # A server's only worker must not follow, since the members may be the workers that it replaces.
-        self._options.set("follow" if finds_member and not workers else "serve_followers", "true")
         self._has_own_cluster = True
         self._name_among_workers = name if workers > 1 else None
 

@@ -19,9 +19,12 @@ def _written_at(directory: bytes, name: bytes) -> int:
         return 0
 
 
-def has_member(parent: bytes) -> bool:
-    """Returns whether a member of a cluster has run in one of the subdirectories."""
-    return bool(parent and glob.glob(b"*/members", root_dir=parent))
+def was_saved_by_member(parent: bytes) -> bool:
+    """Judges the newest snapshot. A member writes the file `members` after it, and a local cache does not."""
+    if not parent or not (directories := glob.glob(glob.escape(parent) + b"/*")):
+        return False
+    newest = max(directories, key=lambda each: _written_at(each, b"snapshot"))
+    return 0 < _written_at(newest, b"snapshot") <= _written_at(newest, b"members")
 
 
 def open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: bytes,
