@@ -18,12 +18,25 @@ void OwnImpairmentMonitor::on_round(Now now, bool has_caught_up) {
       : outbox_.log(now, Severity::info, Topic::stands_aside, "ends", "this member no longer stands aside");
 }
 
+OwnImpairmentMonitor::Aside OwnImpairmentMonitor::impairment(Now now) const {
+  return relinks_by_                        ? Aside::emptied
+         : clock_skew_.is_wrong()           ? Aside::wrong_clock
+         : lifecycle_.bootstraps_late(now)  ? Aside::bootstrapping
+         : replication_lag_.is_far_behind() ? Aside::far_behind
+                                            : Aside::no;
+}
+
+/// A member that only lags must not give way to neighbours that are still copying, because load balancers avoid
+/// those too. Beside a missed neighbour, warm members lack the full rank as well, so the rank proves nothing.
+bool OwnImpairmentMonitor::has_good_neighbour(Now now) const {
+  const bool needs_warm = impairment(now) == Aside::far_behind && !misses_neighbour_;
+  return links_.any_established([&](const Link& link) {
+    return is_good_neighbour(now, link) && (link.roles.is_warm() || !needs_warm);
+  });
+}
+
 OwnImpairmentMonitor::Aside OwnImpairmentMonitor::aside(Now now) const {
-  const Aside reason = relinks_by_                        ? Aside::emptied
-                       : clock_skew_.is_wrong()           ? Aside::wrong_clock
-                       : lifecycle_.bootstraps_late(now)  ? Aside::bootstrapping
-                       : replication_lag_.is_far_behind() ? Aside::far_behind
-                                                          : Aside::no;
+  const Aside reason = impairment(now);
   return reason == Aside::no || now.steady < relinks_by_ || (!serves_this_round_ && has_good_neighbour(now))
              ? reason
              : Aside::no;

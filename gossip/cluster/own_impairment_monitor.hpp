@@ -42,9 +42,8 @@ class OwnImpairmentMonitor : Component {
   [[nodiscard]] std::vector<Address> refusing_seeds(Now now) const;
 
  private:
-  [[nodiscard]] bool has_good_neighbour(Now now) const {
-    return links_.any_established([&](const Link& link) { return is_good_neighbour(now, link); });
-  }
+  [[nodiscard]] Aside impairment(Now now) const;
+  [[nodiscard]] bool has_good_neighbour(Now now) const;
 
   const ClusterView& view_;
   const Dialer& dialer_;

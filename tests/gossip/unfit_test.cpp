@@ -125,3 +125,37 @@ TEST_CASE("unfit: a member that has emptied itself stands aside until it has cop
   REQUIRE(wires.run_until([&] { return !is_aside(wires, node); }));
   CHECK(wires.get(node, "session") == "in");
 }
+
+TEST_CASE("unfit: a member that is far behind stands aside only for a warm neighbour", "[unfit]") {
+  Wires wires;
+  auto& node = wires.add(for_followers());
+  // A member measures its lag only once it has caught up with somebody.
+  auto& absent = wires.add(joining({&node}), Wires::Listens::no);
+  wires.run(2s);
+  wires.cut(node, absent);
+  wires.run(15s);
+  const auto link = [&](Origin origin) -> Wires::Stranger& {
+    Wires::Stranger& neighbour = wires.stranger(node);
+    Hello hello = hello_of(wires, node, origin);
+    hello.serves = true;
+    hello.began = wires.wall(node);
+    wires.say(neighbour, hello);
+    wires.say(neighbour, Candidacy{.rank = Rank::spare});
+    return neighbour;
+  };
+  constexpr Origin of_sender{77}, of_witness{78};
+  Wires::Stranger &sender = link(of_sender), &witness = link(of_witness);
+  const auto lag_for = [&](Ms span) {
+    // The witness receives the sender's writes at once, and this member receives none.
+    for (const SteadyMs end = wires.steady + span; wires.steady < end; wires.run(200ms)) {
+      const Hlc now = Hlc::at(wires.wall(node));
+      wires.say(sender, Digest{});
+      wires.say(witness, Digest{.watermarks = {{of_sender, now}, {of_witness, now}}});
+    }
+  };
+  lag_for(10s);
+  CHECK_FALSE(is_aside(wires, node));
+  wires.say(witness, Candidacy{.rank = Rank::full});
+  lag_for(400ms);
+  CHECK(is_aside(wires, node));
+}
