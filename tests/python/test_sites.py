@@ -143,37 +143,15 @@ def test_other_processes_are_local_unless_a_worker_answers(start: Start, framewo
     assert worker.ask("cache.get('price')") is None and worker.log() == ""
 
 
-def save_two_workers(start: Start, framework: str, folder: pathlib.Path) -> dict[str, str]:
-    """Returns the options of a site whose workers have stored two entries and have stopped."""
-    options = {"snapshot_dir": str(folder / "snapshots [1]")}
-    workers = [start(framework, workers=2, options=options) for _ in range(2)]
-    assert shares_with(*workers)
-    workers[0].ask("cache.set('price', 3), cache.set('offer', 2)")
-    for worker in workers:
-        worker.stop()
-    return options
-
-
 @both_frameworks
-def test_commands_keep_the_snapshots_of_stopped_workers(start: Start, tmp_path: pathlib.Path,
+def test_workers_and_commands_keep_each_others_snapshot(start: Start, tmp_path: pathlib.Path,
                                                         framework: str) -> None:
-    options = save_two_workers(start, framework, tmp_path)
-    (command := start(framework, options=options)).ask("cache.delete('offer')")
-    assert (second := start(framework, options=options)).role() == "member"
-    second.stop()
-    command.stop()
-    workers = [start(framework, workers=2, options=options) for _ in range(2)]
-    assert shares_with(*workers) and "discarded" not in command.log()
-    for worker in workers:
-        eventually(lambda: worker.ask("cache.get('price'), cache.get('offer')") == [3, None])
-
-
-def test_a_site_that_is_left_with_one_worker_keeps_its_local_snapshot(start: Start,
-                                                                      tmp_path: pathlib.Path) -> None:
-    options = save_two_workers(start, "django", tmp_path)
-    (worker := start("django", workers=1, options=options)).ask("cache.set('price', 4), cache.cache.close()")
-    command = start("django", options=options)
-    assert worker.role() == command.role() == "local" and command.ask("cache.get('price')") == 4
+    options = {"snapshot_dir": str(tmp_path / "snapshots")}
+    for run, workers in enumerate([1, 2, 0, 2]):
+        process = start(framework, workers=workers, options=options)
+        assert process.ask(f"cache.get('run'), cache.set('run', {run + 1})")[0] == (run or None)
+        process.stop()
+    assert WARNING in (tmp_path / "log").read_text()
 
 
 def test_two_flask_applications_of_a_site_keep_their_pages_apart(start: Start) -> None:

@@ -11,7 +11,7 @@ import socket
 from collections.abc import Mapping
 from typing import Any
 
-from . import _core, _options, _servers, _snapshots, _unshared
+from . import _core, _options, _servers, _unshared
 from ._cache import Cache
 from ._replica import Replica
 
@@ -83,18 +83,15 @@ class SiteCache(Cache):
 
     def _join_workers(self, site: Site, name: str) -> None:
         """Without `listen`, workers are the members. Other processes follow them, or else stay local."""
-        host, workers = site.host(name), _servers.worker_count()
-        if workers > 1 or _answers(host):
-            self._meet_at(f"{host}:{_PORT}", site)
-            # A server's only worker must not follow, since the members may be the workers that it replaces.
-            self._options.set("serve_followers" if workers else "follow", "true")
-        elif not workers and _snapshots.was_saved_by_member(self._options.summary()["snapshot_dir"]):
-            # A local cache would discard the snapshot of the stopped workers. This member does not take their
-            # port, because other commands would then follow it, and have no member once it has ended.
-            self._meet_at(f"{host}:0", site)
-            self._options.set("seeds", f"{host}:{_PORT}")
-        else:
+        # Local caches and members discard each other's snapshots, so a directory must not serve both.
+        if self._options.summary()["snapshot_dir"]:
             return
+        host, workers = site.host(name), _servers.worker_count()
+        if workers <= 1 and not _answers(host):
+            return
+        self._meet_at(f"{host}:{_PORT}", site)
+        # A server's only worker must not follow, since the members may be the workers that it replaces.
+        self._options.set("serve_followers" if workers else "follow", "true")
         self._has_own_cluster = True
         self._name_among_workers = name if workers > 1 else None
 

@@ -1,7 +1,6 @@
 """The numbered subdirectories of `snapshot_dir`, one for each node of a host."""
 import contextlib
 import errno
-import glob
 import os
 import stat
 from collections.abc import Callable
@@ -17,14 +16,6 @@ def _written_at(directory: bytes, name: bytes) -> int:
         return os.lstat(os.path.join(directory, name)).st_mtime_ns
     except OSError:
         return 0
-
-
-def was_saved_by_member(parent: bytes) -> bool:
-    """Judges the newest snapshot. A member writes the file `members` after it, and a local cache does not."""
-    if not parent or not (directories := glob.glob(glob.escape(parent) + b"/*")):
-        return False
-    newest = max(directories, key=lambda each: _written_at(each, b"snapshot"))
-    return 0 < _written_at(newest, b"snapshot") <= _written_at(newest, b"members")
 
 
 def open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: bytes,
