@@ -10,6 +10,10 @@ void OwnImpairmentMonitor::on_round(Now now, bool has_caught_up) {
     relinks_by_.reset();
     replication_lag_.on_round(now);
   }
+  std::erase_if(warm_neighbours_, [&](Origin origin) { return view_.membership.find(origin) == nullptr; });
+  for (const auto& [origin, link] : links_.established()) {
+    if (link->roles.is_warm()) warm_neighbours_.insert(origin);
+  }
   serves_this_round_ = false;
   misses_neighbour_ = !view_.absent_peers.unlinked_neighbours().empty();
   if (std::exchange(was_aside_, stands_aside(now)) == stands_aside(now)) return;
@@ -27,11 +31,11 @@ OwnImpairmentMonitor::Aside OwnImpairmentMonitor::impairment(Now now) const {
 }
 
 /// A member that only lags must not give way to neighbours that are still copying, because load balancers avoid
-/// those too. Beside a missed neighbour, warm members lack the full rank as well, so the rank proves nothing.
+/// those too.
 bool OwnImpairmentMonitor::has_good_neighbour(Now now) const {
-  const bool needs_warm = impairment(now) == Aside::far_behind && !misses_neighbour_;
+  const bool needs_warm = impairment(now) == Aside::far_behind;
   return links_.any_established([&](const Link& link) {
-    return is_good_neighbour(now, link) && (link.roles.is_warm() || !needs_warm);
+    return is_good_neighbour(now, link) && (!needs_warm || warm_neighbours_.contains(link.peer().origin));
   });
 }
 

@@ -158,4 +158,8 @@ TEST_CASE("unfit: a member that is far behind stands aside only for a warm neigh
   wires.say(witness, Candidacy{.rank = Rank::full});
   lag_for(400ms);
   CHECK(is_aside(wires, node));
+  // A warm neighbour that resyncs, or that misses one of its own neighbours, can still take over.
+  wires.say(witness, Candidacy{.rank = Rank::spare});
+  lag_for(1s);
+  CHECK(is_aside(wires, node));
 }
