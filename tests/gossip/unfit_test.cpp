@@ -140,6 +140,11 @@ TEST_CASE("unfit: a member that is far behind stands aside only for a warm neigh
     hello.serves = true;
     hello.began = wires.wall(node);
     wires.say(neighbour, hello);
+    wires.say(neighbour, Members{.members = {{.origin = origin,
+                                              .stamp = Hlc::at(hello.began),
+                                              .lifetime = 60s,
+                                              .began = hello.began,
+                                              .region = hello.region}}});
     wires.say(neighbour, Candidacy{.rank = Rank::spare});
     return neighbour;
   };
