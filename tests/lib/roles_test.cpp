@@ -200,12 +200,16 @@ class Site {
   }
 
   /// Lets the caller read the key if its role says so. Throws unless the key has its state, and the caller
-  /// holds exactly the copy that the role needs.
+  /// holds exactly the copy that the role needs. After a stall of 100 ms, a follower does not use its copies
+  /// until its member has answered, so this waits for that answer.
   void take_role(const Call& call, const Cell& cell) {
     const std::string view = view_of(authority_, cell);
-    read_if_reader(cell);
     const bool should_hold = (!follower_ || role_ == Role::holder) && authority_.peek(cell.key);
-    if (view == state_.view && caller().peek(cell.key).has_value() == should_hold) return;
+    const auto has_role = [&] {
+      read_if_reader(cell);
+      return caller().peek(cell.key).has_value() == should_hold && !caller().has_stalled();
+    };
+    if (view == state_.view && eventually(has_role)) return;
     throw std::logic_error{heading(state_, call, role_) + "\nbefore the call, the authority sees " + view +
                            ", and the caller holds " + text(caller().peek(cell.key))};
   }
