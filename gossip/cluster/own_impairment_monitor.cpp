@@ -10,10 +10,6 @@ void OwnImpairmentMonitor::on_round(Now now, bool has_caught_up) {
     relinks_by_.reset();
     replication_lag_.on_round(now);
   }
-  std::erase_if(warm_neighbours_, [&](Origin origin) { return view_.membership.find(origin) == nullptr; });
-  for (const auto& [origin, link] : links_.established()) {
-    if (link->roles.is_warm()) warm_neighbours_.insert(origin);
-  }
   serves_this_round_ = false;
   misses_neighbour_ = !view_.absent_peers.unlinked_neighbours().empty();
   if (std::exchange(was_aside_, stands_aside(now)) == stands_aside(now)) return;
@@ -35,7 +31,7 @@ OwnImpairmentMonitor::Aside OwnImpairmentMonitor::impairment(Now now) const {
 bool OwnImpairmentMonitor::has_good_neighbour(Now now) const {
   const bool needs_warm = impairment(now) == Aside::far_behind;
   return links_.any_established([&](const Link& link) {
-    return is_good_neighbour(now, link) && (!needs_warm || warm_neighbours_.contains(link.peer().origin));
+    return is_good_neighbour(now, link) && !(needs_warm && link.roles.is_cold());
   });
 }
 

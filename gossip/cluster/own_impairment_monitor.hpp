@@ -6,8 +6,6 @@
 // service.
 #pragma once
 
-#include <set>
-
 #include "gossip/cluster/cluster_view.hpp"
 #include "gossip/cluster/dialer.hpp"
 #include "gossip/cluster/own_clock_quarantine.hpp"
@@ -54,8 +52,6 @@ class OwnImpairmentMonitor : Component {
   OwnReplicationLagDetector replication_lag_{context_, view_.watermarks};
   // Set while the emptied store awaits its bootstrap. Until this time, the node is expected to link again.
   std::optional<SteadyMs> relinks_by_;
-  // The neighbours that have had the full rank. They stay warm, although a resync or a lost link lowers their rank.
-  std::set<Origin> warm_neighbours_;
   bool misses_neighbour_ = false, was_aside_ = false, serves_this_round_ = false;
 };
 

@@ -89,6 +89,8 @@ class LinkRolesAndPeerReadiness {
   /// Returns true if the peer is a neighbour that has received its share of the keys and is neither draining
   /// nor resyncing. Such a neighbour has all confirmed writes.
   [[nodiscard]] bool is_warm() const { return candidacy_.rank == Rank::full; }
+  /// Returns true if the peer is a neighbour that reports that it has not received its share of the keys yet.
+  [[nodiscard]] bool is_cold() const { return candidacy_.is_cold; }
   [[nodiscard]] bool stands_aside() const { return candidacy_.stands_aside; }
   /// Returns true if the peer is a neighbour that could take over this node's callers, by its own account.
   [[nodiscard]] bool is_fit() const {

@@ -70,6 +70,7 @@ struct Candidacy {
   /// serve the values of other nodes yet.
   bool is_joining = false;
   bool stands_aside = false;  ///< The sender points its callers to its neighbours.
+  bool is_cold = false;       ///< The sender has not received its share of the keys yet.
 };
 
 /// Asks a key's decider to execute an operation. It is never sent again unless it was answered.

@@ -383,7 +383,8 @@ Candidacy decode_one(schema::Candidacy::Reader from) {
           from.getYieldsTo(),
           Hlc{from.getAfter()},
           from.getIsJoining(),
-          from.getStandsAside()};
+          from.getStandsAside(),
+          from.getIsCold()};
 }
 
 Confirmation decode_one(schema::Confirmation::Reader from) {

@@ -506,6 +506,7 @@ Frame encode_one(const Candidacy& candidacy) {
     to.setAfter(candidacy.after.raw);
     to.setIsJoining(candidacy.is_joining);
     to.setStandsAside(candidacy.stands_aside);
+    to.setIsCold(candidacy.is_cold);
   });
 }
 

@@ -444,6 +444,7 @@ struct Candidacy {
   after @3 :UInt64;     # A lower rank or a yield counts once the sender's writes up to here have arrived.
   isJoining @4 :Bool;   # Confirmations need not wait for the sender.
   standsAside @5 :Bool; # The sender points its callers to its neighbours.
+  isCold @6 :Bool;      # The sender has not received its share of the keys yet.
 }
 
 struct DecideRequest {

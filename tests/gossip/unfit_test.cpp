@@ -140,12 +140,7 @@ TEST_CASE("unfit: a member that is far behind stands aside only for a warm neigh
     hello.serves = true;
     hello.began = wires.wall(node);
     wires.say(neighbour, hello);
-    wires.say(neighbour, Members{.members = {{.origin = origin,
-                                              .stamp = Hlc::at(hello.began),
-                                              .lifetime = 60s,
-                                              .began = hello.began,
-                                              .region = hello.region}}});
-    wires.say(neighbour, Candidacy{.rank = Rank::spare});
+    wires.say(neighbour, Candidacy{.rank = Rank::spare, .is_cold = true});
     return neighbour;
   };
   constexpr Origin of_sender{77}, of_witness{78};
@@ -160,11 +155,24 @@ TEST_CASE("unfit: a member that is far behind stands aside only for a warm neigh
   };
   lag_for(10s);
   CHECK_FALSE(is_aside(wires, node));
-  wires.say(witness, Candidacy{.rank = Rank::full});
+  // A warm neighbour is only a spare while it resyncs or misses one of its own neighbours, but can still take over.
+  wires.say(witness, Candidacy{.rank = GENERATE(Rank::full, Rank::spare)});
   lag_for(400ms);
   CHECK(is_aside(wires, node));
-  // A warm neighbour that resyncs, or that misses one of its own neighbours, can still take over.
-  wires.say(witness, Candidacy{.rank = Rank::spare});
-  lag_for(1s);
-  CHECK(is_aside(wires, node));
+}
+
+TEST_CASE("unfit: a new member tells its neighbours that it is cold until it has its share", "[unfit]") {
+  Wires wires;
+  auto& old = wires.add();
+  const auto& joiner = wires.add(joining({&old}));
+  wires.run(5s);
+  std::vector<bool> told;
+  for (const Wires::Arrival& arrival : wires.arrivals) {
+    const Received message = decoded(arrival.frame);
+    const auto* const candidacy = std::get_if<Candidacy>(&message);
+    if (candidacy != nullptr && arrival.from == joiner.index) told.push_back(candidacy->is_cold);
+  }
+  REQUIRE(told.size() >= 2);
+  CHECK(told.front());
+  CHECK_FALSE(told.back());
 }

@@ -563,7 +563,7 @@ class Text {
   }
   void add(const Candidacy& m) {
     line("candidacy", static_cast<int>(m.rank), m.term, m.yields_to, m.after.raw, m.is_joining,
-         m.stands_aside);
+         m.stands_aside, m.is_cold);
   }
   void add(const DecideRequest& m) {
     const crdt::Operation& o = m.operation;
