@@ -516,6 +516,27 @@ TEST_CASE("restart: an ordered start with silent seeds is delayed, and loses no 
   for (const NodeId node : {0, 1}) CHECK(r.world.look_up(node, "session"));
 }
 
+TEST_CASE("restart: a drain leaves a backdated load with a neighbour that serves it once it is confirmed",
+          "[sim]") {
+  Restarts r{4, 2, {}, 2};
+  r.erase_on(0);
+  r.world.cut_off(1);
+  for (const NodeId node : {0, 2}) {
+    r.run(5s);
+    r.close(node);
+  }
+  r.start({0, 2}, 15s);
+  // The load loses to the erases of the absent region, so its version is from before node 2 closed.
+  REQUIRE(r.world.finish_load(0, r.world.begin_load(0, "row"), 10min));
+  r.world.begin_drain(0);
+  REQUIRE(r.world.await(5s, 20ms, [&] { return r.world.engine(0).is_drained(); }));
+  r.run(1s);
+  CHECK(r.world.store(2).peek(r.world.hash("row")).value().block);
+  CHECK_FALSE(r.world.look_up(2, "row"));
+  r.world.reconnect(1);
+  CHECK(r.world.await(60s, 100ms, [&] { return r.world.look_up(2, "row").has_value(); }));
+}
+
 TEST_CASE("restart: the swarm restarts nodes from snapshots", "[sim]") {
   Faults faults = Faults::none(1);
   faults.nodes = faults.snapshots = 4;
