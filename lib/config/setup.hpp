@@ -18,6 +18,9 @@ struct Setup {
 /// Throws std::invalid_argument, which names the fault and the remedy.
 [[nodiscard]] Setup prepare(const Options& given);
 
+/// Returns the reserve of a replicated store with this capacity.
+[[nodiscard]] std::size_t reserve_for(const Options& options, std::size_t capacity_bytes);
+
 /// 64 random bits, unique to this start of a cache; never 0.
 [[nodiscard]] std::uint64_t draw_unique();
 

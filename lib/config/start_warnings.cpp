@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "crdt/base/text.hpp"
+#include "lib/config/setup.hpp"
 
 namespace geolru {
 namespace {
@@ -72,7 +73,7 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
                     " bytes, so a short cut can cost the other side its values; if you meant " + reserve +
                     " MiB, write \"" + reserve + "MiB\"");
   }
-  if (const std::uint64_t needed = memory_needed_for(capacity_bytes, options.reserve_bytes);
+  if (const std::uint64_t needed = memory_needed_for(capacity_bytes, reserve_for(options, capacity_bytes));
       memory_limit && needed > *memory_limit) {
     lines.push_back(
         std::format("a cache with a capacity_bytes of {} may need {} MiB (1.2 times the capacity, plus "

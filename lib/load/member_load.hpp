@@ -21,7 +21,9 @@ class MemberLoad final : public KeyLoad {
   [[nodiscard]] bool is_judged_by_member() const override { return false; }
   void erase_key() override { core_.on_write(core_.store.erase(miss_.key, core_.port.wall())); }
 
-  [[nodiscard]] bool uses_leases() const { return core_.store.divides_keys() || loads_.always_claims_; }
+  [[nodiscard]] bool uses_leases() const {
+    return core_.store.divides_keys() || (loads_.always_claims_ && !core_.port.is_alone());
+  }
   void claim_lease();
   [[nodiscard]] Poll await_lease(std::optional<gossip::Claimed>& answer);
   void on_claimed(const gossip::Claimed& claimed);

@@ -220,6 +220,36 @@ def _(world, release):
         expect_sessions(region[2], "with their zone")
 
 
+@for_each_release("server: a full region with the default copies loses no key in an upgrade from {}")
+def _(world, release):
+    """The sessions take a tenth of the region's capacity, so it has room for two copies."""
+    sessions, pages = [f"session-{number}" for number in range(2000)], itertools.count()
+
+    def restart(starter, index):
+        if region[index]:
+            region[index].stop()
+        others = [each for each in region[:index] + region[index + 1:] if each]
+        region[index] = join(starter, others, "--name", f"n{index}", "--capacity", "2MiB")
+
+    def expect_sessions_among_pages(count, when):
+        for server in region:
+            server.connect().pipeline([["SET", f"page-{next(pages)}", "p" * 2000] for _ in range(count)])
+            lost = server.connect()("MGET", *sessions).count(None)
+            expect(lost == 0, f"{server.program} misses {lost} sessions {when}")
+
+    with both_versions(world, release) as (released, today):
+        region = [None] * 4
+        for index in range(4):
+            restart(released, index)
+        region[0].connect().pipeline([["SET", f"page-{next(pages)}", "p" * 2000] for _ in range(5000)])
+        for index, server in enumerate(region):
+            server.connect().pipeline([["SET", key, "s" * 300] for key in sessions[index::4]])
+        expect_sessions_among_pages(50, "before the upgrade")
+        for index in range(4):
+            restart(today, index)
+            expect_sessions_among_pages(50, f"in step {index}")
+
+
 @for_each_release("server: one of {} and today's link while max_ttl changes, and name their zones")
 def _(world, release):
     with both_versions(world, release) as (released, today):

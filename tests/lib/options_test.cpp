@@ -182,6 +182,19 @@ TEST_CASE("options: only a cache that listens or dials keeps what replication ne
   CHECK(prepare({.seeds = {"127.0.0.1:1"}}).store.replicated);
 }
 
+TEST_CASE("options: the reserve grows with the capacity, unless it is set", "[lib]") {
+  constexpr std::size_t mib = 1 << 20;
+  Options options{.listen = "127.0.0.1:0"};
+  CHECK(prepare(options).store.reserve_bytes == 64 * mib);
+  options.capacity_bytes = 4'096 * mib;
+  CHECK(prepare(options).store.reserve_bytes == 256 * mib);
+  options.follow = true;
+  CHECK(prepare(options).store.reserve_bytes == 64 * mib);
+  options.follow = false;
+  options.reserve_bytes = 64 * mib;
+  CHECK(prepare(options).store.reserve_bytes == 64 * mib);
+}
+
 TEST_CASE("options: a node without a name is called by its host and process", "[lib]") {
   CHECK_THAT(prepare({}).loop.engine.name, ContainsSubstring("-" + std::to_string(getpid())));
   CHECK(prepare({.name = "me"}).loop.engine.name == "me");

@@ -9,8 +9,6 @@
 #include <stdexcept>
 #include <utility>
 
-#include <geolru/options.hpp>
-
 #include "crdt/base/units.hpp"
 #include "demo/sim/checkers/checker.hpp"
 #include "demo/sim/scenarios/meter.hpp"
@@ -18,6 +16,7 @@
 #include "demo/sim/world/regions.hpp"
 #include "demo/sim/world/round_trips.hpp"
 #include "demo/sim/world/transcript.hpp"
+#include "lib/config/setup.hpp"
 
 namespace geolru::sim {
 
@@ -183,7 +182,7 @@ class Run {
     spec.seeds = {"all:7400"};
     spec.store.capacity_bytes = sampled(plan_.capacity_bytes[i % plan_.capacity_bytes.size()], plan_);
     spec.store.capacity_entries = sampled(plan_.capacity_entries[i % plan_.capacity_entries.size()], plan_);
-    spec.store.reserve_bytes = Options{}.reserve_bytes;
+    spec.store.reserve_bytes = reserve_for({}, spec.store.capacity_bytes);
     spec.store.max_ttl = plan_.max_ttl;
     if (const std::size_t least = crdt::Store::capacity_min(spec.store);
         plan_.load.sample < 1 && spec.store.capacity_bytes < least) {

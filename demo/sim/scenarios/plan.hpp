@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include <geolru/options.hpp>
+
 #include "demo/sim/scenarios/recorder.hpp"
 #include "demo/sim/scenarios/report.hpp"
 #include "demo/sim/users/cache_load.hpp"
@@ -34,7 +36,7 @@ struct Plan {
   unsigned followers_per_region = 0;  ///< If there are any, they get the requests.
   /// The i-th node of each region has the i-th of each, counted round. 0 entries: bounded by bytes alone.
   std::vector<std::size_t> capacity_bytes{std::size_t{16} << 20}, capacity_entries{0};
-  std::size_t copies = 1;  ///< 0: every node of a region keeps every key.
+  std::size_t copies = Options{}.copies;  ///< 0: every node of a region keeps every key.
   Ms max_ttl{24 * 3600 * 1000};
   CacheLoadOptions load;
   std::filesystem::path
