@@ -31,6 +31,9 @@ struct Meta {
   Hlc as_of;                 ///< The time of the record's version. It is at most `stamp.hlc`.
   std::uint32_t ttl_ms = 0;  ///< The record expires this long after `as_of`.
   bool deleted = false;      ///< The record is a tombstone.
+  /// The key is known not to be a kept one. This mark serves records that travel without their key, and has no part
+  /// in their order.
+  bool is_ordinary = false;
 
   [[nodiscard]] Version version() const { return {as_of, stamp.origin}; }
   [[nodiscard]] WallMs expires() const { return as_of.ms() + Ms{ttl_ms}; }

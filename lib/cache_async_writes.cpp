@@ -80,7 +80,7 @@ void Cache::set_async(std::string_view key, std::string_view value, WriteCallbac
 void Cache::erase_async(std::string_view key, WriteCallback done) {
   check_key(key);
   impl().write_async({impl().next_id(), {.key = key}, {.confirms = impl().confirms_writes}},
-                     gossip::forwarded::Erase{{impl().store.hash(key)}}, std::move(done));
+                     gossip::forwarded::Erase::of(key, impl().store.hash(key)), std::move(done));
 }
 
 void Cache::Impl::erase_group_async(crdt::KeyHash hash, WriteCallback done) {

@@ -38,11 +38,26 @@ class Origins {
     std::uint32_t held_ = 0;
   };
 
+  /// The stamps of an origin that few writes need. They lie apart, because a row fills a cache line.
+  struct Bounds {
+    Hlc newest_guarded;  ///< Upper bound on the stamps of the origin's guarded stubs.
+    Hlc kept_horizon;    ///< No guarded stub with a later stamp was forgotten. At most the GC horizon.
+    Hlc beaten;  ///< Upper bound on the stamps of other origins' writes that this origin's have beaten.
+  };
+
   [[nodiscard]] const Row& operator[](std::uint16_t number) const { return rows_[number]; }
   [[nodiscard]] Row& operator[](std::uint16_t number) { return rows_[number]; }
   /// Returns the rows, indexed by origin number.
   [[nodiscard]] std::span<Row> rows() { return rows_; }
   [[nodiscard]] std::span<const Row> rows() const { return rows_; }
+  [[nodiscard]] const Bounds& bounds(std::uint16_t number) const { return bounds_[number]; }
+  [[nodiscard]] Bounds& bounds(std::uint16_t number) { return bounds_[number]; }
+  /// Called when a write of `winner`, which has a number, has beaten `loser`, and with it all that `loser` had beaten.
+  void note_beaten(Origin winner, const Stamp& loser) {
+    const std::optional<std::uint16_t> of_loser = find(loser.origin);
+    Hlc& beaten = bounds_[number_of(winner)].beaten;
+    beaten = std::max({beaten, loser.hlc, of_loser ? bounds_[*of_loser].beaten : Hlc{}});
+  }
   /// Called for each entry or stub of an origin that the shard gains or loses.
   void hold(std::uint16_t number) { ++rows_[number].held_; }
   void release(std::uint16_t number) { --rows_[number].held_; }
@@ -66,6 +81,7 @@ class Origins {
     if (rows_[number].origin == Origin::none) return;
     numbers_.erase(rows_[number].origin);
     rows_[number] = {};
+    bounds_[number] = {};
     free_.push_back(number);  // Cannot throw: `number_of` reserved the capacity.
   }
   /// Like `retire`, for an origin that is dropped before its retention ends. Remembers its overrun stamp,
@@ -92,6 +108,7 @@ class Origins {
     if (known != numbers_.end()) return number_met_ = known->second;
     if (free_.empty() && rows_.size() == rows_.capacity()) rows_.reserve(rows_.size() + rows_.size() / 2 + 4);
     if (free_.capacity() < rows_.capacity()) free_.reserve(rows_.capacity());
+    bounds_.resize(rows_.capacity());
     const auto number = static_cast<std::uint16_t>(free_.empty() ? rows_.size() : free_.back());
     numbers_.emplace(origin, number);
     if (free_.empty()) {
@@ -105,6 +122,7 @@ class Origins {
   }
 
   std::vector<Row> rows_;
+  std::vector<Bounds> bounds_;
   // The last number looked up. Consecutive writes mostly have the same origin. Rows are never removed.
   std::uint16_t number_met_ = 0;
   std::unordered_map<Origin, std::uint16_t> numbers_;  // Never iterated.

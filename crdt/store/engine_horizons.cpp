@@ -28,6 +28,14 @@ void fold_gc_horizons(Stamps& gc_horizons) {
   raise_stamp(gc_horizons, Origin::others, up_to);
 }
 
+/// Returns `horizons` without those up to `forgotten`, and raised to `adopted`.
+Stamps joined(Stamps horizons, const Stamps& adopted, WallMs forgotten) {
+  drop_gc_horizons_up_to(horizons, forgotten);
+  for (const auto& [origin, horizon] : adopted) raise_stamp(horizons, origin, horizon);
+  fold_gc_horizons(horizons);
+  return horizons;
+}
+
 }  // namespace
 
 void EngineStore::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks) {
@@ -64,6 +72,40 @@ Stamps EngineStore::gc_horizons() {
   return gc_horizons;
 }
 
+Stamps EngineStore::kept_horizons() {
+  Stamps kept;
+  {
+    const Lock adopting{adopted_mutex_};
+    kept = adopted_kept_horizons_;
+    // The origins that were dropped have lost their guarded stubs too.
+    if (const Hlc of_others = find_stamp(adopted_gc_horizons_, Origin::others); !of_others.is_zero())
+      raise_stamp(kept, Origin::others, of_others);
+  }
+  each_shard([&](const Shard& shard) {
+    const Origins& origins = shard.origins();
+    for (std::size_t i = 0; i < origins.rows().size(); ++i) {
+      const Hlc horizon = origins.bounds(static_cast<std::uint16_t>(i)).kept_horizon;
+      if (!horizon.is_zero()) raise_stamp(kept, origins.rows()[i].origin, horizon);
+    }
+  });
+  drop_gc_horizons_up_to(kept, clock_.last().ms() - retention_);
+  fold_gc_horizons(kept);
+  return kept;
+}
+
+Hlc EngineStore::beaten_by(Origin origin) {
+  Hlc beaten;
+  {
+    const Lock adopting{adopted_mutex_};
+    beaten = std::max(find_stamp(adopted_beaten_, origin), find_stamp(adopted_beaten_, Origin::others));
+  }
+  each_shard([&](const Shard& shard) {
+    if (const auto number = shard.origins().find(origin))
+      beaten = std::max(beaten, shard.origins().bounds(*number).beaten);
+  });
+  return beaten;
+}
+
 std::optional<Stamps> EngineStore::take_risen_gc_horizons() {
   if (are_gc_horizons_replaced_.exchange(false)) return std::nullopt;
   Stamps risen;
@@ -72,19 +114,24 @@ std::optional<Stamps> EngineStore::take_risen_gc_horizons() {
   return risen;
 }
 
-void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons) {
-  Hlc highest;
+void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons, const Stamps& kept_horizons) {
   {
     const Lock adopting{adopted_mutex_};
-    Stamps all = adopted_gc_horizons_;  // A copy, so that a failed allocation changes no GC horizon.
-    drop_gc_horizons_up_to(all, clock_.last().ms() - retention_);
+    const WallMs forgotten = clock_.last().ms() - retention_;
+    // The writes behind a risen horizon may have beaten any write that the adopted watermarks cover.
+    const Hlc latest = Hlc::end_of(clock_.last().ms() + 2 * options_.max_drift);
+    Stamps risen;
     for (const auto& [origin, gc_horizon] : gc_horizons) {
-      raise_stamp(all, origin, gc_horizon);
-      highest = std::max(highest, gc_horizon);
+      if (gc_horizon > find_stamp(adopted_gc_horizons_, origin)) raise_stamp(risen, origin, latest);
     }
-    fold_gc_horizons(all);
+    adopted_beaten_ = joined(adopted_beaten_, risen, forgotten);
+    // Both are copied first, so that a failed allocation changes no horizon.
+    Stamps all = joined(adopted_gc_horizons_, gc_horizons, forgotten);
+    adopted_kept_horizons_ = joined(adopted_kept_horizons_, kept_horizons, forgotten);
     adopted_gc_horizons_ = std::move(all);
   }
+  Hlc highest;
+  for (const auto& [origin, gc_horizon] : gc_horizons) highest = std::max(highest, gc_horizon);
   are_gc_horizons_replaced_ = true;
   gc_floor_.adopt(highest);
   follower_rows_.all_keys_came();
@@ -95,7 +142,7 @@ void EngineStore::end_confirming() {
 }
 
 bool EngineStore::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at,
-                                   std::size_t slots, Dropped* dropped) {
+                                   std::size_t slots, Dropped* dropped, Hlc kept_up_to) {
   const auto contains = [&](Confirming part) {
     const auto after = std::ranges::upper_bound(confirmed, part, {}, &ConfirmingRanges::value_type::first);
     return after != confirmed.begin() && part <= std::prev(after)->second;
@@ -103,7 +150,8 @@ bool EngineStore::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed,
   return scan_some(at, slots, [&](Shard& shard, const std::vector<Slot>& some) {
     shard.prepare_confirming();  // Needed even if nothing was confirmed: it keeps the index from shrinking.
     for (const Slot& slot : some) {
-      if (slot.meta.as_of > up_to) continue;
+      if (slot.meta.as_of > up_to || (!slot.meta.is_ordinary && slot.cell && slot.meta.as_of > kept_up_to))
+        continue;
       shard.unsent().discard(slot.place);
       if (!slot.cell || contains(shard.confirmed(slot.cell))) continue;
       if (dropped != nullptr && shard.is_valid(*slot.cell.block(), clock_.last().ms())) {

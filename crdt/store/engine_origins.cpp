@@ -31,6 +31,8 @@ void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
   {
     const Lock adopting{adopted_mutex_};
     adopted_gc_horizons_.clear();
+    adopted_kept_horizons_.clear();
+    adopted_beaten_.clear();
   }
   {
     const Lock lock{oversize_.mutex};

@@ -45,7 +45,7 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
   }
   if (in.has_value && hash(in.key) != meta.hash) return Applied::refused;
   const LookupKey key = lookup_key(meta.hash, in.key);
-  MergeFacts facts{.now = now, .unsafe_up_to = rules.unsafe_up_to};
+  MergeFacts facts{.now = now, .unsafe_up_to = rules.unsafe_for(in, options_.key_rules)};
   if (in.has_value || in.large_bytes != 0) facts.no_space = why_no_space(key, bytes_of(in));
   // The value is copied before the lock is taken. The copy is seldom wasted.
   BlockRef block;
@@ -90,6 +90,8 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
     } else if (streams != Streams::nobody) {
       shard.note_change(key, known, streams);
     }
+    if (known && before.stamp.origin != meta.stamp.origin)
+      shard.note_beaten(wins ? meta.stamp.origin : before.stamp.origin, wins ? before.stamp : meta.stamp);
     if (streams != Streams::nobody) note_change(key.place);
     if (rules.confirms != Confirming{}) confirm_if_same(shard, key, in, rules.confirms);
     return wins ? std::optional{stored} : std::nullopt;
@@ -191,7 +193,8 @@ Applied EngineStore::revive(const Incoming& in, const ApplyRules& rules, WallMs 
     const Known known = shard.find(key);
     if (!shard.may_revive(known, now)) return std::nullopt;
     const Meta meta = shard.meta_of(key, known);
-    if (meta.version() != in.meta.version() || meta.as_of <= rules.unsafe_up_to) return std::nullopt;
+    if (meta.version() != in.meta.version() || meta.as_of <= rules.unsafe_for(in, options_.key_rules))
+      return std::nullopt;
     if (is_tag_erased(attributes, meta.as_of, tag_erases)) refusal = Absence::tag_erased;
     if (refusal == Absence::turned_away) return std::nullopt;
     if (refusal) {

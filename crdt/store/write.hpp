@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "crdt/key_rules.hpp"
 #include "crdt/memory/block.hpp"
 #include "crdt/provenance.hpp"
 #include "crdt/register.hpp"
@@ -44,7 +45,9 @@ struct ApplyRules {
   /// A value with a version at or below this time is stored as a stub, because a forgotten write may have
   /// overwritten it.
   Hlc unsafe_up_to;
-  /// The revision from which `unsafe_up_to` was computed.
+  /// The value of a kept key is unsafe only if its version is at or below this time too.
+  Hlc kept_unsafe_up_to{~std::uint64_t{0}};
+  /// The revision from which both times were computed.
   std::optional<std::uint64_t> gc_horizons_revision;
   bool relay = false;  ///< Queue the key for relaying, even if nothing changed.
   /// The part of a resync in which the record confirms an entry of the same version; 0: none.
@@ -56,6 +59,11 @@ struct ApplyRules {
   bool precedes_loads = false;  ///< The key's loader has yet to begin, so the record voids no load.
   bool may_repeat = false;      ///< This node is a member, and may write; see `Applied::outbid`.
 
+  /// Returns the version up to which the record's value is unsafe under these `lists`.
+  [[nodiscard]] Hlc unsafe_for(const Incoming& record, const KeyRules& lists) const {
+    const bool is_spared = kept_unsafe_up_to < unsafe_up_to && record.has_value && lists.keeps(record.key);
+    return is_spared ? kept_unsafe_up_to : unsafe_up_to;
+  }
   [[nodiscard]] Streams streams() const {
     return forwards ? Streams::writers : relay ? Streams::relays : Streams::nobody;
   }

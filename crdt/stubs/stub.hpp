@@ -18,6 +18,7 @@ struct Stub {
   Provenance provenance = Provenance::written;
   Absence absence = Absence::never_came;
   CoarseMs arrived_after;
+  bool is_guarded = false;  ///< The write may have ended a kept value.
 
   friend bool operator==(const Stub&, const Stub&) = default;
 };

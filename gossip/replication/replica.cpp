@@ -1,6 +1,7 @@
 #include "gossip/replication/replica.hpp"
 
 #include <array>
+#include <tuple>
 
 namespace geolru::gossip {
 
@@ -42,13 +43,59 @@ const Stamps& Replica::gc_horizons_above(const Link& link) {
   return *peer.above;
 }
 
+/// Is as recent as the last result of gc_horizons(), or more recent.
+const Stamps& Replica::kept_horizons() {
+  if (kept_horizons_revision_ != gc_horizons_revision_) kept_horizons_ = store_.kept_horizons();
+  kept_horizons_revision_ = gc_horizons_revision_;
+  return kept_horizons_;
+}
+
+Hlc Replica::announced_part(Origin origin, Hlc horizon) {
+  const Hlc watermark = watermarks_.of(origin);
+  if (horizon <= watermark || origin == store_.self() || origin == Origin::others) return horizon;
+  const Stamps& kept = kept_horizons();
+  return std::min(
+      horizon, std::max({watermark, crdt::find_stamp(kept, origin), crdt::find_stamp(kept, Origin::others)}));
+}
+
+Stamps Replica::announced(const Link& link, Stamps horizons) {
+  if (horizons.empty()) return horizons;
+  std::ignore = gc_horizons();  // Notices whether the kept horizons are outdated.
+  const StampsByOrigin& theirs = link.progress.watermarks();
+  Hlc beaten;
+  for (auto& [origin, horizon] : horizons) {
+    const Hlc whole = std::exchange(horizon, announced_part(origin, horizon));
+    if (whole > std::max(horizon, theirs.find(origin))) beaten = std::max(beaten, store_.beaten_by(origin));
+  }
+  std::erase_if(horizons, [](const auto& row) { return row.second.is_zero(); });
+  if (beaten.is_zero()) return horizons;
+  // This node's watermarks cover the beaten writes, but it can send neither those nor the writes that beat them.
+  for (const auto& [origin, watermark] : watermarks_.all()) {
+    const Hlc up_to = std::min(watermark, beaten);
+    if (origin != link.peer().origin && up_to > theirs.find(origin)) learn_stamp(horizons, origin, up_to);
+  }
+  return horizons;
+}
+
+Stamps Replica::announced_above(const Link& link) {
+  Stamps above = announced(link, gc_horizons_above(link));
+  std::erase_if(above,
+                [&](const auto& row) { return row.second <= link.progress.watermarks().find(row.first); });
+  return above;
+}
+
 Stamps Replica::take_unsent_gc_horizons(const Link& link) {
   const Stamps& all = gc_horizons();
   Stamps unsent = std::exchange(peers_[link].unsent, Stamps{}).value_or(all);
   std::erase_if(unsent, [&](const auto& row) {
     return row.second > crdt::find_stamp(all, row.first) || row.second <= link.progress.watermarks().floor();
   });
-  return unsent;
+  Stamps sent = announced(link, unsent);
+  // A horizon that is announced only in part rises with the watermark, so it stays due.
+  for (const auto& [origin, horizon] : unsent) {
+    if (crdt::find_stamp(sent, origin) < horizon) crdt::raise_stamp(*peers_[link].unsent, origin, horizon);
+  }
+  return sent;
 }
 
 void Replica::note_expired_at(Now now, Link& link) {
@@ -81,20 +128,29 @@ Hlc Replica::unsafe_for(const Link& link, bool is_late) {
                   gossip::unsafe_up_to(expected_gc_horizons_, link.progress.watermarks()));
 }
 
+/// Returns rules that doubt values up to `unsafe`, which must have just been computed, and kept values less.
+crdt::ApplyRules Replica::doubts_for(Hlc unsafe, const auto& senders_watermarks) {
+  crdt::ApplyRules rules{.unsafe_up_to = unsafe, .gc_horizons_revision = gc_horizons_revision_};
+  if (unsafe.is_zero()) return rules;
+  rules.kept_unsafe_up_to = std::max(gossip::unsafe_up_to(kept_horizons(), senders_watermarks),
+                                     gossip::unsafe_up_to(expected_kept_horizons_, senders_watermarks));
+  return rules;
+}
+
 crdt::ApplyRules Replica::rules_for_follower() {
-  // The write may evict any entry, like a write of this node.
-  crdt::ApplyRules rules{.unsafe_up_to = highest_gc_horizon(),
-                         .provenance = crdt::Provenance::relayed,
-                         .is_missed = true,
-                         .forwards = true};
-  rules.gc_horizons_revision = gc_horizons_revision_;
+  crdt::ApplyRules rules = doubts_for(highest_gc_horizon(), Stamps{});
+  rules.provenance = crdt::Provenance::relayed;
+  rules.is_missed = true;  // The write may evict any entry, like a write of this node.
+  rules.forwards = true;
   return rules;
 }
 
 crdt::ApplyRules Replica::rules_for(const Link& link, bool is_late) {
-  crdt::ApplyRules rules{
-      .unsafe_up_to = unsafe_for(link, is_late), .relay = link.relays(), .may_repeat = !is_quarantined()};
-  rules.gc_horizons_revision = gc_horizons_revision_;
+  const Hlc unsafe = unsafe_for(link, is_late);
+  crdt::ApplyRules rules =
+      is_late ? doubts_for(unsafe, Stamps{}) : doubts_for(unsafe, link.progress.watermarks());
+  rules.relay = link.relays();
+  rules.may_repeat = !is_quarantined();
   return rules;
 }
 
@@ -129,6 +185,7 @@ crdt::Applied Replica::take(Now now, const Link& link, const crdt::Incoming& rec
     if (applied != crdt::Applied::outdated) return applied;
     const crdt::ApplyRules fresh = rules_for(link, is_late);
     rules.unsafe_up_to = fresh.unsafe_up_to;
+    rules.kept_unsafe_up_to = fresh.kept_unsafe_up_to;
     rules.gc_horizons_revision = fresh.gc_horizons_revision;
   }
 }

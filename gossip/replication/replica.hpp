@@ -28,7 +28,14 @@ class Replica : Component {
   [[nodiscard]] const Stamps& gc_horizons();
   /// Returns the GC horizons that are above the peer's watermarks. The result is cached for each link.
   [[nodiscard]] const Stamps& gc_horizons_above(const Link& link);
-  /// Returns the GC horizons that have risen since the last call for this link. The first call returns all.
+  /// Returns these GC horizons as the peer learns them: each only up to this node's watermark, or up to the kept
+  /// horizon if that is higher. A resync adopts horizons as watermarks, and must not cover a logout that this node
+  /// never saw. If that hides forgotten writes from the peer, the result covers the writes that those have beaten.
+  [[nodiscard]] Stamps announced(const Link& link, Stamps horizons);
+  /// Returns the announced GC horizons that are above the peer's watermarks.
+  [[nodiscard]] Stamps announced_above(const Link& link);
+  /// Returns the announced GC horizons that may have risen since the last call for this link. The first call
+  /// returns all.
   [[nodiscard]] Stamps take_unsent_gc_horizons(const Link& link);
   /// Returns every origin that may have stored writes above its watermark. The set may include other origins.
   [[nodiscard]] const std::set<Origin>& recent_writers() const { return recent_writers_; }
@@ -41,7 +48,17 @@ class Replica : Component {
   /// Called during a resync with the GC horizons that this node will adopt at its end. Incoming records are
   /// checked against those horizons from now on.
   void expect_gc_horizons(const Stamps& gc_horizons) { learn_stamps(expected_gc_horizons_, gc_horizons); }
-  void forget_expected_gc_horizons() { expected_gc_horizons_.clear(); }
+  /// Called before the resync drops any value, with the kept horizons that this node will adopt.
+  void expect_kept_horizons(const Stamps& horizons) { expected_kept_horizons_ = horizons; }
+  void forget_expected_gc_horizons() {
+    expected_gc_horizons_.clear();
+    expected_kept_horizons_.clear();
+  }
+  /// Returns true if the peer keeps the same keys as this node, so that its marks and kept horizons hold here.
+  [[nodiscard]] bool keeps_alike(const Link& link) const {
+    return link.is_established() && link.peer().version >= protocol_version_of_kept_horizons &&
+           link.peer().key_rules == lists_fingerprint_;
+  }
   [[nodiscard]] bool expects_gc_horizons() const { return !expected_gc_horizons_.empty(); }
   /// Returns the highest of `gc_horizons` that is above this node's watermark for the same origin, or zero.
   /// This node may have missed a write that is now forgotten, so its values up to that stamp may be stale.
@@ -157,6 +174,9 @@ class Replica : Component {
   };
 
   void raise_gc_horizon(Origin origin, Hlc to);
+  [[nodiscard]] const Stamps& kept_horizons();
+  [[nodiscard]] Hlc announced_part(Origin origin, Hlc horizon);
+  [[nodiscard]] crdt::ApplyRules doubts_for(Hlc unsafe, const auto& senders_watermarks);
 
   Watermarks& watermarks_;
   OriginTableEvictor& origin_evictor_;
@@ -166,9 +186,12 @@ class Replica : Component {
   Stamps gc_horizons_;  // A cache of the store's GC horizons, as of `gc_horizons_revision_`.
   std::uint64_t gc_horizons_revision_ = ~std::uint64_t{0};
   bool is_cache_whole_ = false;  // False if `gc_horizons_` needs a rebuild, not an incremental update.
+  Stamps kept_horizons_;  // A cache that is read only on demand, as of `kept_horizons_revision_` or later.
+  std::optional<std::uint64_t> kept_horizons_revision_;
+  const std::uint64_t lists_fingerprint_ = store_.options().key_rules.fingerprint();
   PerLink<PeerHorizons> peers_{links_};
   std::set<Origin> recent_writers_;
-  Stamps expected_gc_horizons_;
+  Stamps expected_gc_horizons_, expected_kept_horizons_;
   Stamps late_writes_;
   std::uint64_t values_stubbed_ = 0;
   SteadyMs store_updated_at_{};  // When the store was last given the watermarks.

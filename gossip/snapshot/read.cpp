@@ -143,17 +143,33 @@ class RestoreSelection {
   std::uint64_t last_quota_ = any;  // Number of values of that class that still fit; `any` if all classes do.
 };
 
+/// What a snapshot says of the writes that its node had forgotten.
+struct SavedHorizons {
+  Stamps gc;
+  /// Nullopt unless the node had the reader's lists of keys. The marks of the records do not hold then either.
+  std::optional<Stamps> kept = std::nullopt;
+};
+
+SavedHorizons take_horizons(FileBlockReader& in, const crdt::KeyRules& lists, Hlc closed) {
+  SavedHorizons horizons{.gc = take_stamps(in, closed)};
+  if (in.version() < 3) return horizons;
+  Stamps kept = take_stamps(in, closed);
+  if (in.take<std::uint64_t>() == lists.fingerprint()) horizons.kept = std::move(kept);
+  return horizons;
+}
+
 struct SavedRecord {
   crdt::Incoming incoming;
   crdt::SavedUse use;
 };
 
-SavedRecord take_record(FileBlockReader& in, const crdt::EngineStore& store, Hlc closed) {
+SavedRecord take_record(FileBlockReader& in, const crdt::EngineStore& store, Hlc closed, bool takes_mark) {
   SavedRecord record;
   crdt::Incoming& to = record.incoming;
   const auto flags = in.take<std::uint8_t>();
   to.has_value = (flags & flag::has_value) != 0;
   to.meta.deleted = (flags & flag::is_deleted) != 0;
+  to.meta.is_ordinary = takes_mark && (flags & flag::is_ordinary) != 0;
   to.meta.stamp.origin = take_origin(in);
   to.meta.stamp.hlc = Hlc{in.take<std::uint64_t>()};
   to.meta.as_of = (flags & flag::is_backdated) != 0 ? Hlc{in.take<std::uint64_t>()} : to.meta.stamp.hlc;
@@ -190,22 +206,24 @@ void correct_gc_horizon(Stamps& gc_horizons, const crdt::Meta& stub) {
 }
 
 void restore_block(FileBlockReader& in, crdt::EngineStore& store, RestoreSelection& selection,
-                   Stamps& gc_horizons, Hlc closed, WallMs now) {
+                   SavedHorizons& horizons, Hlc closed, WallMs now) {
   std::array<SavedRecord, restored_together> records;
   std::array<crdt::KeyHash, restored_together> hashes;
   while (in.has_more()) {
     std::size_t count = 0;
     while (count < records.size() && in.has_more()) {
-      SavedRecord& record = records[count] = take_record(in, store, closed);
+      SavedRecord& record = records[count] = take_record(in, store, closed, horizons.kept.has_value());
       crdt::Incoming& incoming = record.incoming;
       if (incoming.meta.stamp.hlc.is_zero()) {
-        correct_gc_horizon(gc_horizons, incoming.meta);
+        correct_gc_horizon(horizons.gc, incoming.meta);
         continue;
       }
       // A skipped value leaves a stub, because the watermarks claim that this node knows its version.
       if (incoming.has_value &&
-          (incoming.meta.expires() <= now || !selection.takes(incoming.key, record.use.age)))
+          (incoming.meta.expires() <= now || !selection.takes(incoming.key, record.use.age))) {
+        incoming.meta.is_ordinary = !store.options().key_rules.keeps(incoming.key);
         incoming = {.meta = incoming.meta};
+      }
       if (incoming.has_value || store.options().replicated) hashes[count++] = incoming.meta.hash;
     }
     store.prepare_writes(std::span{hashes}.first(count));
@@ -236,7 +254,7 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const R
     reject_snapshot("it is from the future: its last stamp is ", closed.ms() - now,
                     " ahead of the clock; check the time synchronisation of this host");
   }
-  Stamps gc_horizons = take_stamps(in, closed);
+  SavedHorizons horizons = take_horizons(in, options.key_rules, closed);
   RestoreSelection selection{in, store, restored.is_late};
   in.require(!in.has_more(), "the header is too long");
   restored.values_saved = selection.values();
@@ -249,12 +267,12 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const R
     store.keep_unacknowledged(std::make_shared<Stamps>());
     if (selection.takes_all()) store.allow_restored_excess();
   }
-  while (in.next_block()) restore_block(in, store, selection, gc_horizons, closed, now);
+  while (in.next_block()) restore_block(in, store, selection, horizons, closed, now);
   // Without a list, only the records tell whether the snapshot has kept values.
   check_age(age, restart, options.max_ttl, store.keeps_any());
   // The neighbours may take that long to return with their own snapshots.
   store.end_restore(selection.recent_age(), now + restart.max_age);
-  if (!gc_horizons.empty()) store.adopt_gc_horizons(gc_horizons);
+  if (!horizons.gc.empty()) store.adopt_gc_horizons(horizons.gc, horizons.kept.value_or(horizons.gc));
   return restored;
 }
 

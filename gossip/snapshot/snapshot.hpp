@@ -13,8 +13,7 @@
 namespace geolru::gossip::snapshot {
 
 /// Every later release must read the files of every earlier version. tests/gossip/wire/recorded has one of each.
-/// A snapshot is written in the lowest version that can express it, so that it also survives a rollback.
-inline constexpr std::uint32_t format_version = 2;
+inline constexpr std::uint32_t format_version = 3;
 /// The first bytes of every snapshot.
 inline constexpr std::string_view magic{"GEOLRUSN"};
 

@@ -33,6 +33,7 @@ struct Skipped {
 struct DecodeRules {
   Ms max_ttl{};
   std::uint64_t hash_seed = 0;  ///< The decoder hashes each received key with this, and trusts no sent hash.
+  bool takes_marks = false;  ///< The sender has this node's lists of keys, so `Meta::is_ordinary` is decoded.
 };
 struct Decoded : std::variant<Received, Rejected, Skipped> {
   using variant::variant;

@@ -66,11 +66,13 @@ void fill_content(const std::vector<crdt::Outgoing>& records, const RecordSizes&
   ColumnWriter large_sizes{omits(sizes.large) ? to.getLargeSizes()
                                               : to.initLargeSizes(sizes.large_size.entries(sizes.large))};
   kj::byte* bytes = outside ? *outside : to.initBytes(static_cast<unsigned>(sizes.bytes)).begin();
+  auto marks = sizes.has_marks ? to.initAreOrdinary(stubs) : to.getAreOrdinary();
   unsigned hash = 0;
   for (const crdt::Outgoing& record : records) {
     const std::uint8_t flagged = flags(record);
     flag.add(flagged);
     if (!has_inline_value(flagged)) {
+      if (record.meta.is_ordinary) marks.set(hash, true);
       hashes.set(hash++, std::to_underlying(record.meta.hash));
       if (flagged == flag_large) large_sizes.add(record.block->value().size());
       continue;
@@ -99,7 +101,10 @@ RecordSizes::RecordSizes(const std::vector<crdt::Outgoing>& records) : count{rec
       ++large;
       large_size.see(record.block->value().size());
     }
-    if (!has_inline_value(flagged)) continue;
+    if (!has_inline_value(flagged)) {
+      has_marks = has_marks || record.meta.is_ordinary;
+      continue;
+    }
     ++values;
     key_size.see(record.block->key().size());
     value_size.see(record.block->value().size());
@@ -116,7 +121,8 @@ std::size_t RecordSizes::column_words() const {
          list_words<std::uint64_t>(as_ofs) + list_words<std::uint64_t>(count - values) +
          list_words<std::uint16_t>(key_size.entries(values)) +
          list_words<std::uint32_t>(value_size.entries(values)) +
-         list_words<std::uint32_t>(large_size.entries(large)) + words(bytes);
+         list_words<std::uint32_t>(large_size.entries(large)) + words(bytes) +
+         words(has_marks ? (count - values + 7) / 8 : 0);
 }
 
 void fill(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes, schema::Records::Builder to,

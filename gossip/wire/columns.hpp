@@ -74,6 +74,7 @@ struct RecordSizes {
   std::size_t values = 0;
   std::size_t large = 0;  // Number of values that are sent in chunks.
   std::size_t bytes = 0;
+  bool has_marks = false;       // A record without its key is marked as ordinary.
   std::size_t as_ofs = 0;       // Number of records whose as-of time differs from their stamp.
   std::vector<Origin> origins;  // The distinct origins, ascending.
   ConstantColumnCheck<std::uint8_t> flag;

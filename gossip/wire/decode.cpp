@@ -182,7 +182,8 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .awaits_value = Hlc{from.getAwaitsValue()},
           .slow_follower = name(from.getSlowFollower()),
           .holds_all = from.getHoldsAll(),
-          .scanned_percent = from.getScannedPercent()};
+          .scanned_percent = from.getScannedPercent(),
+          .kept_horizons = stamps(from.getKeptHorizons())};
 }
 
 Receipt decode_one(schema::Receipt::Reader from) {

@@ -102,6 +102,8 @@ void read_content(schema::Records::Reader from, const DecodeRules& rules, std::s
   const std::size_t values = read_flags(from, flags, to);
   const auto hashes = from.getHashes();
   require(hashes.size() == to.size() - values, "a column of another length");
+  const auto marks = from.getAreOrdinary();
+  require(marks.size() == 0 || marks.size() == hashes.size(), "a column of another length");
   ColumnReader<std::uint16_t> key_sizes{from.getKeySizes(), values};
   ColumnReader<std::uint32_t> value_sizes{from.getValueSizes(), values};
   const auto cut = [&bytes](std::size_t size, std::size_t size_max) {
@@ -123,6 +125,7 @@ void read_content(schema::Records::Reader from, const DecodeRules& rules, std::s
       }
       record.meta.hash = crdt::hash_key(record.key, rules.hash_seed);
     } else {
+      record.meta.is_ordinary = rules.takes_marks && marks.size() != 0 && marks[hash];
       record.meta.hash = crdt::KeyHash{hashes[hash++]};
       require(record.meta.hash != crdt::clear_hash || record.meta.deleted, "a clear() that deletes nothing");
     }

@@ -297,9 +297,10 @@ Frame encode_one(const Digest& digest) {
 Frame encode_one(const Heartbeat& heartbeat) {
   const auto watermarks = pack(heartbeat.watermarks);
   const auto gc_horizons = pack(heartbeat.gc_horizons);
+  const auto kept_horizons = pack(heartbeat.kept_horizons);
   const auto acknowledged = pack(heartbeat.acknowledged);
   const std::size_t size = words(watermarks.size()) + words(gc_horizons.size()) + words(acknowledged.size()) +
-                           words(heartbeat.slow_follower.size() + 1);
+                           words(kept_horizons.size()) + words(heartbeat.slow_follower.size() + 1);
   return build_packed(&Root::initHeartbeat, size, [&](auto to) {
     to.setStream(heartbeat.stream);
     to.setComplete(heartbeat.complete);
@@ -307,6 +308,7 @@ Frame encode_one(const Heartbeat& heartbeat) {
     to.setAnswer(heartbeat.answer);
     if (!watermarks.empty()) to.setWatermarks(data(watermarks));
     if (!gc_horizons.empty()) to.setGcHorizons(data(gc_horizons));
+    if (!kept_horizons.empty()) to.setKeptHorizons(data(kept_horizons));
     if (!acknowledged.empty()) to.setAcknowledged(data(acknowledged));
     to.setWallMs(wall_ms(heartbeat.wall));
     to.setNoticed(heartbeat.noticed.raw);

@@ -60,11 +60,16 @@ struct ForwardedCallFields {
 
   Kind operator()(const forwarded::Decide&) { return Kind::decide; }
   Kind operator()(const forwarded::Set&) { return Kind::set; }
-  Kind operator()(const forwarded::Erase&) { return Kind::erase; }
   Kind operator()(const forwarded::Attach&) { return Kind::attach; }
   Kind operator()(const forwarded::Hits&) { return Kind::hits; }
   Kind operator()(const forwarded::Leave&) { return Kind::leave; }
   Kind operator()(const forwarded::Probe&) { return Kind::probe; }
+  Kind operator()(const forwarded::Erase& erase) {
+    if (erase.keys.empty()) return Kind::erase;
+    auto keys = to.initKeys(static_cast<unsigned>(erase.keys.size()));
+    for (unsigned i = 0; i < keys.size(); ++i) keys.set(i, data_of(erase.keys[i]));
+    return Kind::erase;
+  }
   Kind operator()(const forwarded::Read& read) {
     to.setNumber(std::to_underlying(read.kind));
     to.setDetail(std::to_underlying(read.purpose));
@@ -97,8 +102,21 @@ struct ForwardedCallFields {
   }
 };
 
-ForwardedCall read_forwarded(schema::FollowerCall::Reader from, std::vector<crdt::KeyHash> hashes,
-                             Ms timeout) {
+forwarded::Erase read_erase(schema::FollowerCall::Reader from, std::vector<crdt::KeyHash> hashes,
+                            const DecodeRules& rules) {
+  const auto keys = from.getKeys();
+  decoding::require(keys.size() == 0 || keys.size() == hashes.size(), "a wrong number of keys");
+  forwarded::Erase erase{std::move(hashes)};
+  erase.keys.reserve(keys.size());
+  for (unsigned i = 0; i < keys.size(); ++i) {
+    const std::string& key = erase.keys.emplace_back(bytes_up_to(limits::key_bytes_max, keys[i]));
+    decoding::require(crdt::hash_key(key, rules.hash_seed) == erase.hashes[i], "a key of another hash");
+  }
+  return erase;
+}
+
+ForwardedCall read_forwarded(schema::FollowerCall::Reader from, std::vector<crdt::KeyHash> hashes, Ms timeout,
+                             const DecodeRules& rules) {
   using Mode = forwarded::Load::Mode;
   const Kind kind = enumerator_up_to(Kind::probe, from.getKind());
   const LoaderTime load_time = from.getLoadTimeUs() >= 0 ? LoaderTime{from.getLoadTimeUs()} : std::nullopt;
@@ -106,7 +124,7 @@ ForwardedCall read_forwarded(schema::FollowerCall::Reader from, std::vector<crdt
                     "a wrong number of keys");
   if (kind == Kind::decide) return forwarded::Decide{};
   if (kind == Kind::set) return forwarded::Set{};
-  if (kind == Kind::erase) return forwarded::Erase{std::move(hashes)};
+  if (kind == Kind::erase) return read_erase(from, std::move(hashes), rules);
   if (kind == Kind::look || kind == Kind::fetch)
     return forwarded::Read{kind == Kind::look, KeyKind{from.getNumber()},
                            enumerator_up_to(FetchPurpose{2}, from.getDetail()), load_time};
@@ -133,7 +151,11 @@ ForwardedCall read_forwarded(schema::FollowerCall::Reader from, std::vector<crdt
 }  // namespace
 
 std::size_t words_of(const FollowerCall& call) {
-  return capnp::sizeInWords<schema::DecideRequest>() +
+  std::size_t key_words = 0;
+  if (const auto* erase = std::get_if<forwarded::Erase>(&call.forwarded)) {
+    for (const std::string& key : erase->keys) key_words += 1 + words(key.size());
+  }
+  return capnp::sizeInWords<schema::DecideRequest>() + key_words +
          words_beside_records(DecideRequest{.operation = call.operation}) + hashes_of(call).size();
 }
 
@@ -169,7 +191,7 @@ FollowerCall read_fields(schema::FollowerCall::Reader from, const DecodeRules& r
   to.operation.value = bytes_up_to(limits::value_bytes_max, from.getValue());
   std::vector<crdt::KeyHash> hashes = decoding::key_hashes(from.getHashes(), "a wrong number of keys");
   if (!hashes.empty()) to.hash = hashes.front();
-  to.forwarded = read_forwarded(from, std::move(hashes), terms.timeout);
+  to.forwarded = read_forwarded(from, std::move(hashes), terms.timeout, rules);
   if (!is<Wait>(to.forwarded)) to.late_member = Origin{from.getWriter()};
   return to;
 }

@@ -1,4 +1,4 @@
-# gossip/wire/message.capnp – the wire format of geolru, protocol version 13.
+# gossip/wire/message.capnp – the wire format of geolru, protocol version 14.
 # The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
 # unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
 # Records and Fetched may be packed too. Their `bytes` are then omitted from the message, and
@@ -213,6 +213,10 @@ struct Records {
   # Live changes that overtake a catch-up, outside any stream. No watermark depends on them.
 
   wantsReceipt @17 :Bool;          # Requests an immediate Receipt, which paces a catch-up.
+
+  areOrdinary @18 :List(Bool);
+  # For each of `hashes`, whether the sender knows that the key is not a kept one. Empty if it knows that of none.
+  # Only a member with the sender's lists of keys may rely on this.
 }
 
 struct Heartbeat {
@@ -238,6 +242,9 @@ struct Heartbeat {
   slowFollower @15 :Text;   # The name of a follower that has just been slow to acknowledge.
   holdsAll @16 :Bool;       # The sender has room and every value, and needs no hand-over.
   scannedPercent @17 :UInt8;  # How far the sender's catch-up has come.
+
+  keptHorizons @18 :Data;
+  # Stamps. Since version 14, the end of a resync has all of the sender's kept horizons.
 }
 
 struct Refused {
@@ -528,6 +535,7 @@ struct FollowerCall {
   awaited @17 :UInt64;
   writer @18 :UInt64;          # The origin of an awaited write, or else the late member.
   isSourceReported @19 :Bool;
+  keys @20 :List(Data);        # The keys of an erase's `hashes`, or none.
 }
 
 struct FollowerUpdate {

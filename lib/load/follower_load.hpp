@@ -21,7 +21,8 @@ class FollowerLoad final : public KeyLoad {
   [[nodiscard]] gossip::LoadResult store_result(const EntryTerms& terms, bool ends_value) override;
   [[nodiscard]] bool is_judged_by_member() const override { return grant_.has_value(); }
   void erase_key() override {
-    engine_.delegate({.id = core_.next_id()}, gossip::forwarded::Erase{{core_.store.hash(miss_.key)}});
+    engine_.delegate({.id = core_.next_id()},
+                     gossip::forwarded::Erase::of(miss_.key, core_.store.hash(miss_.key)));
   }
   void request_grant(gossip::forwarded::Load::Mode mode);
 

@@ -43,22 +43,19 @@ def _(world, release):
             wait_for(pair, None, b"ada")
 
 
-@for_each_release("flush: a snapshot keeps it through an upgrade from {} and a rollback")
+@for_each_release("flush: a snapshot keeps it through an upgrade from {}")
 def _(world, release):
-    with both_versions(world, release) as starters:
-        for number, (before, after) in enumerate((starters, starters[::-1])):
-            flags = ["--snapshot-dir", world.log_dir / f"snapshot-{number}"]
-            unaware, flusher = join(after, []), join(before, [], *flags)
-            unaware.connect()("SET", "only there", "old")
-            fill(flusher)
-            expect(flusher.connect().pipeline([["WAIT", 1, 20], ["FLUSHDB"]])[1] == "OK", "the flush failed")
-            flusher.stop()
-            pair = [unaware, join(after, [unaware], *flags)]
-            for client in (server.connect() for server in pair):
-                eventually(lambda: client("GET", "only there") is None, "the restored flush applies", 30)
-            wait_for(pair, None, b"ada")
-            for server in pair:
-                server.stop()
+    with both_versions(world, release) as (released, today):
+        flags = ["--snapshot-dir", world.log_dir / "snapshot"]
+        unaware, flusher = join(today, []), join(released, [], *flags)
+        unaware.connect()("SET", "only there", "old")
+        fill(flusher)
+        expect(flusher.connect().pipeline([["WAIT", 1, 20], ["FLUSHDB"]])[1] == "OK", "the flush failed")
+        flusher.stop()
+        pair = [unaware, join(today, [unaware], *flags)]
+        for client in (server.connect() for server in pair):
+            eventually(lambda: client("GET", "only there") is None, "the restored flush applies", 30)
+        wait_for(pair, None, b"ada")
 
 
 @for_each_release("flush: followers of {} and of today drop their copies")

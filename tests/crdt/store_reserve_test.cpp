@@ -82,6 +82,53 @@ TEST_CASE("reserve: it is not used while acknowledged stubs can go", "[reserve]"
   CHECK(find_stamp(store.gc_horizons(), east).is_zero());
 }
 
+/// A store without a reserve, which keeps sessions, and whose peers have acknowledged nothing.
+struct CutOff {
+  CutOff() {
+    store.keep_uncovered(shared({{self, all}}));
+    store.keep_unacknowledged(shared({}));
+  }
+  static StoreOptions options() {
+    StoreOptions made{.shards = 1, .stub_slots = 200, .stub_age_min = Ms{0}};
+    made.key_rules.add("session", KeyRule::none);
+    return made;
+  }
+  Store store{options(), self};
+};
+
+TEST_CASE_METHOD(CutOff, "reserve: the stubs that may have ended a kept value outlast all ordinary ones",
+                 "[reserve]") {
+  store.erase("session ended", at(0));
+  store.set("session expired", "v", Ms{1}, at(0));
+  store.set("session large", std::string(limits::whole_value_bytes_max + 1, 'v'), Ms{1}, at(0));
+  store.erase({}, store.hash("keyless"), at(0));
+  store.erase_tag(store.tag("user"), at(0));
+  store.erase("page", at(0));
+  store.sweep(100'000, at(5));
+  REQUIRE(store.stats().live == 0);
+  erase_many(store, 3'000, 10);
+  CHECK_FALSE(store.peek(store.hash("page")));
+  for (const char* key : {"session ended", "session expired", "session large", "keyless"})
+    CHECK(store.peek(store.hash(key)));
+  CHECK(store.peek(tag_hash(store.tag("user"))));
+  CHECK(store.kept_horizons().empty());
+  CHECK(store.check() == "");
+
+  store.keep_unacknowledged(shared({{self, hlc(8)}}));
+  erase_many(store, 3'000, 100);
+  CHECK_FALSE(store.peek(store.hash("session ended")));
+  CHECK(find_stamp(store.kept_horizons(), self).ms() == at(0));
+}
+
+TEST_CASE_METHOD(CutOff, "reserve: when guarded stubs fill it, they go too, and the kept horizon covers them",
+                 "[reserve]") {
+  for (int i = 0; i < 1'000; ++i) store.erase("session" + std::to_string(i), at(i));
+  CHECK(store.stats().stubs <= 200);
+  const Hlc horizon = find_stamp(store.kept_horizons(), self);
+  for (int i = 0; i < 1'000; ++i)
+    CHECK(store.peek(store.hash("session" + std::to_string(i))).has_value() == (hlc(i) > horizon));
+}
+
 TEST_CASE("reserve: when it is full the oldest stubs go, but not the last writes of a dead node",
           "[reserve]") {
   const std::size_t reserve = GENERATE(0, 100'000);

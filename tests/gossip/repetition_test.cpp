@@ -611,6 +611,28 @@ TEST_CASE("repetition: below a GC horizon, a set stores its value only over one 
   CHECK(Ms{fleet.record_of(fleet.third, "logged out").ttl_ms} == hour);
 }
 
+TEST_CASE("repetition: a set of a kept key survives an overflow of ordinary stubs, but not its logout",
+          "[follow]") {
+  Setup serving = Repeating::of_member();
+  serving.store.stub_slots = 50;
+  serving.store.reserve_bytes = 0;
+  serving.store.key_rules.add("session", crdt::KeyRule::none);
+  Repeating fleet{Repeating::of_follower(), serving};
+  Wires& wires = fleet.wires;
+  Wires::Node& far = wires.add(in_region("far", joining({&fleet.first}, serving)));
+  wires.run(5s);
+  fleet.isolate(far);
+  fleet.cut_off();
+  for (const char* key : {"session", "session ended", "row"}) fleet.set(key, "mine");
+  wires.run(1s);
+  wires.erase(fleet.first, "session ended");
+  fleet.age();
+  fleet.heal();
+  CHECK(fleet.value_of("session") == "mine");
+  CHECK(fleet.value_of("session ended") == "-");
+  CHECK(fleet.value_of("row") == "-");
+}
+
 // Swarm seeds 652489380 and 652489803: the follower had no record of its set, and accepted the value before it.
 TEST_CASE("repetition: after its repeated set, a follower takes no older value from a member that lags",
           "[follow]") {

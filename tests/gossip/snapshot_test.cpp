@@ -180,7 +180,7 @@ TEST_CASE("snapshot: every kind of record and the engine's state come back", "[s
 }
 
 TEST_CASE("snapshot: the file that each version wrote still loads", "[snapshot]") {
-  const std::uint32_t version = GENERATE(1U, snapshot::format_version);
+  const std::uint32_t version = GENERATE(1U, 2U, snapshot::format_version);
   crdt::Store store{snapshot_store(), Origin{8}};
   check_every_kind(store, restore_from(recorded_snapshot(std::to_string(version)), store));
 }
@@ -201,7 +201,7 @@ TEST_CASE("snapshot: a flush that release 0.7 wrote still applies, with the true
   const std::string today = snapshot_of(before, state);
   const std::string file = is_recorded ? sample(std::to_string(version) + "_flush", today) : today;
 
-  REQUIRE(int{file.at(snapshot::magic.size())} == (is_recorded ? version : 2));
+  REQUIRE(int{file.at(snapshot::magic.size())} == (is_recorded ? version : 3));
   const snapshot::Restored restored = restore_from(file, after);
   CHECK(restored.state == state);
   CHECK(restored.values_saved == 2);
@@ -230,7 +230,7 @@ TEST_CASE("snapshot: either flag of release 0.7 for an outrun peer rules a late 
   const std::string today = snapshot_of(before, state);
   const std::string file = is_recorded ? sample(name, today) : today;
 
-  REQUIRE(int{file.at(snapshot::magic.size())} == (is_recorded ? name.front() - '0' : 2));
+  REQUIRE(int{file.at(snapshot::magic.size())} == (is_recorded ? name.front() - '0' : 3));
   CHECK(restore_from(file, after).state == state);
   CHECK(served_by(after, "fields") == (name == "2_outrun" ? "v" : "-"));
   check_every_record(after);
@@ -489,6 +489,30 @@ TEST_CASE("snapshot: the stubs that were in the reserve return to it", "[snapsho
   crdt::Store restored{options, Origin{8}};
   restore_from(snapshot_of(store), restored);
   CHECK(restored.gc_horizons().empty());
+}
+
+TEST_CASE("snapshot: its marks and kept horizons hold only under the same lists of keys", "[snapshot]") {
+  crdt::StoreOptions options = snapshot_store();
+  options.key_rules.add("session", crdt::KeyRule::none);
+  crdt::Store before{options, saver};
+  const Stamps gc{{other_writer, Hlc::at(saved_at - 1min)}}, kept{{other_writer, Hlc::at(saved_at - 2min)}};
+  before.adopt_gc_horizons(gc, kept);
+  for (const char* key : {"session", "page"}) before.erase(key, saved_at - 1s);
+  const bool are_alike = GENERATE(true, false);
+  if (!are_alike) options.key_rules.add("page", crdt::KeyRule::none);
+  crdt::Store after{options, Origin{8}};
+  restore_from(snapshot_of(before), after);
+  CHECK(after.gc_horizons() == gc);
+  CHECK(after.kept_horizons() == (are_alike ? kept : gc));
+  CHECK_FALSE(after.peek(after.hash("session")).value().meta.is_ordinary);
+  CHECK(after.peek(after.hash("page")).value().meta.is_ordinary == are_alike);
+}
+
+TEST_CASE("snapshot: the GC horizons of an earlier format may hide any write", "[snapshot]") {
+  crdt::Store store{snapshot_store(), Origin{8}};
+  restore_from(recorded_snapshot("2"), store);
+  CHECK(store.kept_horizons() == Stamps{{other_writer, Hlc::at(saved_at - 70s)}});
+  CHECK_FALSE(store.peek(store.hash("erased")).value().meta.is_ordinary);
 }
 
 TEST_CASE("flush: a snapshot keeps it, and restores the true GC horizons", "[snapshot]") {

@@ -424,6 +424,18 @@ TEST_CASE("follower: a checked fetch tells an absent key from a missing member, 
   CHECK_FALSE(absent.get_future().get().is_unreachable);
 }
 
+TEST_CASE("follower: its erases tell the member which keys are ordinary", "[lib][net]") {
+  Followed fleet{{.kept_keys = {"session"}}};
+  fleet.one.erase("page 1");
+  fleet.one.erase_many({"session", "page 2"});
+  std::promise<void> done;
+  fleet.one.erase_async("page 3", [&](WriteToken) { done.set_value(); });
+  done.get_future().wait();
+  crdt::Store& store = Inspector::store(*fleet.member);
+  for (const std::string_view key : {"page 1", "page 2", "page 3", "session"})
+    CHECK(store.peek(store.hash(key)).value().meta.is_ordinary == (key != "session"));
+}
+
 TEST_CASE("follower: reserve_bytes limits its list of writes", "[lib][net]") {
   Followed fleet{{.reserve_bytes = 10 * 152}};
   fleet.member.reset();

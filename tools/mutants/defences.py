@@ -88,7 +88,7 @@ DEFENCES = [
     ("attack: digests that lie",
      [("gossip/replication/repair/resync_receiver.cpp", "if (!store_.clock().admit(gc_horizon, now.wall))",
        "if (false)"),
-      ("gossip/replication/streams/receiver.cpp", "if (!store_.clock().admit(gc_horizon, now.wall))", "if (false)")],
+      ("gossip/replication/streams/receiver.cpp", "if (!store_.clock().admit(horizon, now.wall))", "if (false)")],
      ["gossip hostile peer: a digest that claims"]),
     ("attack: watermarks that lie",
      [("gossip/replication/replica.cpp", "store_.clock().admit(std::min(stamp, admissible.counts), now.wall)",

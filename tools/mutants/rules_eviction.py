@@ -40,7 +40,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("stubs: an eighth goes at a time, also in a burst", "crdt/shard/stub_ledger.cpp",
      "std::max(sample.count / forgotten_share,", "std::max(sample.count - sample.count / forgotten_share,"),
     ("stubs: those that were covered since go before uncovered ones", "crdt/shard/stub_ledger.cpp",
-     "if (stub.stamp <= up_to) {", "if (stub.stamp <= up_to && stub.stamp > threshold_) {"),
+     "if (stub.stamp <= (stub.is_guarded", "if (stub.stamp > threshold_ && stub.stamp <= (stub.is_guarded"),
     ("stubs: and go though the threshold stays", "crdt/shard/stub_ledger.cpp",
      "if (*std::min_element(first, last + 1) > to) return false;", "if (to <= threshold_) return false;"),
     ("stubs: the oldest is known anew after each sifting", "crdt/shard/stub_ledger.cpp",

@@ -20,7 +20,7 @@ RULES: list[tuple[str, str, str, str, list[str]]] = [
     ("the own watermarks limit the horizons", BACKLOG, "limited_to(cluster_.watermarks.all(),",
      "limited_to(*latest,", ["no horizon passes"]),
     ("provisional stubs go before unacknowledged ones", "crdt/shard/stub_ledger.cpp",
-     "  if (provisional_) {", "  if (false) {", ["a full reserve"]),
+     "; provisional_) {", "; false) {", ["a full reserve"]),
     ("a flood skips the delay", BACKLOG, "pressure.level == Level::flooded", "false", [FLOOD]),
     ("but not on a member that only dials", BACKLOG, "!options_.advertise.empty()", "true", [FLOOD]),
     ("nor after a lost link", BACKLOG, "unsettled_at_ = now.steady;", "{}", [FLOOD]),

@@ -43,7 +43,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("traces: a GC horizon covers the write", "crdt/shard/stub_ledger.cpp",
      "  if (stamp > row.gc_horizon)\n", "  if (false)\n"),
     ("traces: not for a write that is still to be sent", "crdt/shard/shard.cpp",
-     "log_.is_unsent(block) || ", ""),
+     "log_.is_unsent(block) ||", ""),
     ("traces: only for a write that is older than new loads", "crdt/store/store_capacity.cpp",
      " - options_.max_drift - fingerprint_margin;", " - fingerprint_margin;"),
     ("GC horizons: they rise before stubs up to the threshold are forgotten",

@@ -15,7 +15,7 @@ void PendingCall::shed_value() {
   const crdt::Operation original = operation();
   if (is<forwarded::Decide>(kind_) || original.value.empty()) return;
   has_shed_value_ = is<forwarded::Set>(kind_);
-  if (has_shed_value_) kind_ = forwarded::Erase{{hash_}};
+  if (has_shed_value_) kind_ = forwarded::Erase::of(original.key, hash_);
   if (auto* const loaded = std::get_if<forwarded::Loaded>(&kind_)) loaded->result = LoadResult::Kind::none;
   operation_ = SelfContainedOperation{{.key = original.key}};
 }

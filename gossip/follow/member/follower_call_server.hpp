@@ -84,7 +84,8 @@ class FollowerCallServer : Component {
   [[nodiscard]] Follower* asker_of(std::uint64_t number);
   [[nodiscard]] std::pair<Follower*, Running> end(std::uint64_t number);
   void write(Now now, Follower& follower, const FollowerCall& call);
-  [[nodiscard]] crdt::Meta erase_for(Now now, const Follower& follower, crdt::KeyHash hash);
+  [[nodiscard]] crdt::Meta erase_for(Now now, const Follower& follower, crdt::KeyHash hash,
+                                     std::string_view key = {});
   [[nodiscard]] bool await_confirmation(Now now, Follower& follower, CallId id, Stamp stamp,
                                         bool is_large = false);
   void read(Now now, const FollowerCall& call, std::uint64_t number);

@@ -23,7 +23,7 @@ bool ResentFollowerWriteMerger::merge_answered(Now now, const crdt::Incoming& re
     return true;
   }
   // A rule may have put a recent set below a GC horizon, where its stub would end the session on all nodes.
-  if (record.has_value && store_.has_rule(record.key) && meta.as_of <= replica_.highest_gc_horizon()) {
+  if (record.has_value && store_.has_rule(record.key) && meta.as_of <= forgotten_for(record)) {
     crdt::Incoming set = record;
     set.meta.as_of = meta.stamp.hlc;
     if (!store_.options().max_ttls().is_unlimited(Ms{meta.ttl_ms}))
@@ -39,7 +39,8 @@ bool ResentFollowerWriteMerger::merge_answered(Now now, const crdt::Incoming& re
     // Below a GC horizon, a tombstone would hide a later value that this node has forgotten. A stub lets
     // readers fetch that value.
     crdt::Incoming merged = record;
-    if (meta.as_of <= rules.unsafe_up_to && meta.hash != crdt::clear_hash && !crdt::is_tag_erase(meta))
+    if (meta.as_of <= rules.unsafe_for(record, store_.options().key_rules) && meta.hash != crdt::clear_hash &&
+        !crdt::is_tag_erase(meta))
       merged = {.meta = {meta.hash, meta.stamp, meta.as_of, meta.ttl_ms}};
     applied = replica_.apply(now, merged, *admitted, rules);
   }
@@ -51,7 +52,7 @@ bool ResentFollowerWriteMerger::merge_answered(Now now, const crdt::Incoming& re
 /// is another caller's write, that was concurrent with the set's call, so either of the two may win.
 bool ResentFollowerWriteMerger::may_be_stub_of(Now now, const crdt::Meta& held, const crdt::Incoming& set,
                                                Origin sent_to) {
-  const Hlc forgotten_up_to = replica_.rules_for_follower().unsafe_up_to;
+  const Hlc forgotten_up_to = forgotten_for(set);
   const bool has_rule = store_.has_rule(set.key), has_same_ttl = held.ttl_ms == set.meta.ttl_ms;
   const bool is_alike = has_rule || (held.as_of == held.stamp.hlc && has_same_ttl);
   const bool is_of_call = held.stamp.origin == sent_to && is_alike && held.stamp.hlc <= set.meta.stamp.hlc &&
@@ -89,7 +90,7 @@ bool ResentFollowerWriteMerger::write_unanswered(Now now, crdt::Incoming set, Or
     // The value is not put back under the stub's stamp, since other nodes may hold another value under it.
     meta.as_of = crdt::load_time_after(held_at);
   }
-  if (has_rule && may_store(now, set, held, replica_.highest_gc_horizon())) {
+  if (has_rule && may_store(now, set, held, forgotten_for(set))) {
     const crdt::EntryOptions entry = crdt::options_of(crdt::Attributes{set.attributes}, Ms{meta.ttl_ms});
     const crdt::Operation operation{.key = set.key,
                                     .action = crdt::Operation::Action::set,
@@ -111,7 +112,7 @@ bool ResentFollowerWriteMerger::write_unanswered(Now now, crdt::Incoming set, Or
   while (applied == crdt::Applied::outdated) {
     crdt::ApplyRules rules = replica_.rules_for_follower();
     rules.provenance = crdt::Provenance::written;
-    if (!may_store(now, set, held, rules.unsafe_up_to)) {
+    if (!may_store(now, set, held, rules.unsafe_for(set, store_.options().key_rules))) {
       // The stub removes older values. It lasts for `max_ttl`, so that readers go on asking for a later one.
       set = {.meta = {meta.hash, meta.stamp, meta.as_of, static_cast<std::uint32_t>(max_ttl.count())}};
       rules.unsafe_up_to = meta.stamp.hlc;

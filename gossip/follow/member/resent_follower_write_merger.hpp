@@ -35,6 +35,10 @@ class ResentFollowerWriteMerger : Component {
  private:
   [[nodiscard]] bool may_be_stub_of(Now now, const crdt::Meta& held, const crdt::Incoming& set,
                                     Origin sent_to);
+  /// Returns the version up to which a write that this node has forgotten may have replaced the record's value.
+  [[nodiscard]] Hlc forgotten_for(const crdt::Incoming& record) {
+    return replica_.rules_for_follower().unsafe_for(record, store_.options().key_rules);
+  }
   [[nodiscard]] bool may_store(Now now, const crdt::Incoming& set, const std::optional<crdt::Outgoing>& held,
                                Hlc forgotten_up_to);
   [[nodiscard]] bool may_be_lacked(const Stamp& write) const;

@@ -70,13 +70,18 @@ void ResyncReceiver::expire_if_due(Now now) {
   if (now.steady - run_->lost_at >= timeout) abandon();
 }
 
-void ResyncReceiver::begin_ending(CatchUp promised) {
+void ResyncReceiver::begin_ending(CatchUp promised, Stamps kept_horizons) {
   keep_confirmations();
   const Hlc unsafe = replica_.unsafe_up_to(promised.gc_horizons);
+  const Hlc kept_unsafe = replica_.unsafe_up_to(kept_horizons);
   learn_stamps(promised.watermarks, std::move(promised.first_gc_horizons));
   replica_.expect_gc_horizons(promised.gc_horizons);
+  replica_.expect_kept_horizons(kept_horizons);
   store_.set_pending_gc_horizon(unsafe);
-  run_->ending = Ending{.promised = std::move(promised), .unsafe_up_to = unsafe};
+  run_->ending = Ending{.promised = std::move(promised),
+                        .kept_horizons = std::move(kept_horizons),
+                        .unsafe_up_to = unsafe,
+                        .kept_unsafe_up_to = kept_unsafe};
   timers_.now(Timer::resync);
 }
 
@@ -84,8 +89,9 @@ std::optional<ResyncReceiver::Ended> ResyncReceiver::drop_some(Now now) {
   GEOLRU_CHECK(run_ && run_->ending);
   Ending& ending = *run_->ending;
   crdt::EngineStore::Dropped dropped;
-  const bool is_done = store_.drop_unconfirmed(ending.unsafe_up_to, run_->confirmed, ending.at,
-                                               limits::slots_per_turn_max, &dropped);
+  const bool is_done =
+      store_.drop_unconfirmed(ending.unsafe_up_to, run_->confirmed, ending.at, limits::slots_per_turn_max,
+                              &dropped, ending.kept_unsafe_up_to);
   ending.dropped += dropped.values;
   stats_.values_dropped_by_resync += dropped.values;
   if (dropped.has_kept) replica_.kept_losses().on_resync(now);
@@ -93,7 +99,7 @@ std::optional<ResyncReceiver::Ended> ResyncReceiver::drop_some(Now now) {
   if (ending.dropped != 0) log_dropped(now, ending.dropped);
   Ended ended{.with = run_->with, .promised = std::move(ending.promised)};
   last_ended_at_ = now.steady;
-  store_.adopt_gc_horizons(ended.promised.gc_horizons);
+  store_.adopt_gc_horizons(ended.promised.gc_horizons, ending.kept_horizons);
   abandon();
   return ended;
 }

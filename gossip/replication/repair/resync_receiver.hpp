@@ -11,7 +11,8 @@ namespace geolru::gossip {
 
 /// In a resync, the peer sends the entries that this node lacks, and confirms the older ones that it holds.
 /// This node then drops every older value that was not confirmed, because a forgotten write may have
-/// overwritten it, and adopts the peer's GC horizons. CatchUpClient decides when, and sends the requests.
+/// overwritten it, and adopts the peer's GC horizons. A kept value is dropped only if the peer's kept horizons
+/// put it in doubt too. CatchUpClient decides when, and sends the requests.
 ///
 /// At most one resync runs at a time. It is receiving on a link, suspended until its peer returns, or ending.
 /// While it runs, the store tags confirmed entries, and incoming records are checked against the GC horizons
@@ -57,7 +58,7 @@ class ResyncReceiver : Component {
   void abandon();
 
   /// Called when all records have arrived. The caller must then call drop_some() at every Timer::resync.
-  void begin_ending(CatchUp promised);
+  void begin_ending(CatchUp promised, Stamps kept_horizons);
   /// Keeps watermarks that arrive while the resync is ending, which are adopted with the promised ones.
   void advance_at_end(const Stamps& watermarks) {
     learn_stamps(run_->ending->promised.watermarks, watermarks);
@@ -73,7 +74,9 @@ class ResyncReceiver : Component {
  private:
   struct Ending {
     CatchUp promised;
-    Hlc unsafe_up_to;  // Unconfirmed values up to this stamp are dropped.
+    Stamps kept_horizons;
+    Hlc unsafe_up_to;       // Unconfirmed values up to this stamp are dropped.
+    Hlc kept_unsafe_up_to;  // Kept values above this stamp stay.
     crdt::ScanPoint at{};
     std::uint64_t dropped = 0;  // Number of values dropped so far.
   };

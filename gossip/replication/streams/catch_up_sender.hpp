@@ -69,6 +69,7 @@ class CatchUpSender : Component {
     std::optional<crdt::Scan> early_scan = {};  // Runs first, and sends the early changes of the backlog.
     std::vector<Hlc> entered = {};  // For each shard, the last stamp from before the early scan entered it.
     Stamps promised = {};
+    Stamps first_gc_horizons = {};  // The whole horizons above the peer's watermarks when the scan began.
     SteadyMs began_at{};
     bool resends_restored =
         false;  // The push also sends writes that the peer has as stubs (see RestoredValueResendTracker).

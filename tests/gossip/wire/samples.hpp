@@ -14,7 +14,8 @@
 namespace geolru::gossip::samples {
 
 inline constexpr std::uint64_t hash_seed = 7;
-inline constexpr DecodeRules rules{.max_ttl = std::chrono::hours{24}, .hash_seed = hash_seed};
+inline constexpr DecodeRules rules{
+    .max_ttl = std::chrono::hours{24}, .hash_seed = hash_seed, .takes_marks = true};
 inline constexpr std::uint32_t ttl_ms = 600'000;
 
 inline Hlc hlc(std::uint64_t n) { return Hlc{(std::uint64_t{1'700'000'000'000} << 16) + n}; }
@@ -86,6 +87,7 @@ inline Records mixed_records() {
   list.push_back(as_of(value({hlc(9), origin(20)}, "", ""), hlc(2)));
   list.push_back(deletion({hlc(7), origin(10)}, 0));
   list.push_back(deletion({hlc(6), origin(30)}, 0xbeef));
+  list.back().meta.is_ordinary = true;
   list.push_back(as_of(value({hlc(5), origin(10)}, std::string_view{"\0\xff", 2}, "v"), Hlc{}));
   list.back().meta.ttl_ms = 1;
   list.push_back(value({hlc(4), origin(30)}, "key", ""));
@@ -235,7 +237,7 @@ inline std::vector<Message> all() {
                 .ping = 11,
                 .pong = 12,
                 .held_ms = 13},
-      Heartbeat{.resync = true},
+      Heartbeat{.resync = true, .kept_horizons = {{origin(1), hlc(0)}}},
       Heartbeat{.lacks_values = true},
       Refused{.stream = 5, .stamp = {hlc(77), origin(6)}, .wait_ms = 88},
       Records{.early = true, .records = plain_records(2).records},
@@ -258,7 +260,7 @@ inline std::vector<Message> all() {
       Acknowledgements{.awaited = hlc(79)},
       Acknowledgements{.by_peer = {{origin(2), hlc(80)}, {origin(7), hlc(79)}}},
       ReadReport{{crdt::KeyHash{1}, crdt::KeyHash{0xfedcba9876543210}}},
-      Candidacy{.is_joining = true, .stands_aside = true},
+      Candidacy{.is_joining = true, .stands_aside = true, .is_cold = true},
       DecideRequest{.operation = {.key = "late"}, .deadline = SteadyMs{Ms{123'456}}},
       DecideRequest{.operation = {.key = "large", .value = "part", .expires = WallMs{Ms{654'321}}},
                     .large_bytes = 300'000,
@@ -275,6 +277,8 @@ inline std::vector<Message> all() {
       FollowerCall{.forwarded = forwarded::Set{}, .hash = crdt::KeyHash{3}},
       FollowerCall{.forwarded = forwarded::Erase{{crdt::KeyHash{3}, crdt::KeyHash{4}}},
                    .hash = crdt::KeyHash{3}},
+      FollowerCall{.forwarded = forwarded::Erase::of("k", crdt::hash_key("k", hash_seed)),
+                   .hash = crdt::hash_key("k", hash_seed)},
       FollowerCall{.forwarded = forwarded::Read{true}, .hash = crdt::KeyHash{3}},
       FollowerCall{.forwarded = forwarded::Read{false, KeyKind{4}, FetchPurpose{2}, LoaderTime{5}},
                    .hash = crdt::KeyHash{3}},
@@ -484,6 +488,7 @@ class Text {
     for (const auto& [meta, block, is_held, is_written_here, is_loaded_here] : records) {
       line(static_cast<std::uint64_t>(meta.hash), meta.stamp.hlc.raw, n(meta.stamp.origin), meta.as_of.raw,
            meta.ttl_ms, meta.deleted, is_held);
+      if (meta.is_ordinary) line("ordinary");
       if (!block) continue;
       if (crdt::is_large(*block)) {
         line("large", block->value().size());  // which alone is sent
@@ -501,7 +506,7 @@ class Text {
     line(m.lacks_values);
     if (m.holds_all) line("holds all");
     if (m.scanned_percent != 0) line("scanned", int{m.scanned_percent});
-    for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons, &m.acknowledged}) {
+    for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons, &m.acknowledged, &m.kept_horizons}) {
       for (const auto& [origin, stamp] : *stamps) line(n(origin), stamp.raw);
       line("end");
     }
@@ -602,7 +607,10 @@ class Text {
     line(static_cast<int>(m.terms.reach), m.terms.alone_if_unreachable, m.terms.is_alone,
          m.terms.has_fetched);
     const auto us = [](LoaderTime time) { return time ? time->count() : -1; };
-    if (const auto* e = std::get_if<forwarded::Erase>(&m.forwarded)) add(ReadReport{e->hashes});
+    if (const auto* e = std::get_if<forwarded::Erase>(&m.forwarded)) {
+      add(ReadReport{e->hashes});
+      for (const std::string& key : e->keys) line(key);
+    }
     if (const auto* e = std::get_if<forwarded::Hits>(&m.forwarded)) add(ReadReport{e->hashes});
     if (const auto* e = std::get_if<forwarded::Noticed>(&m.forwarded)) line(e->epoch);
     if (const auto* e = std::get_if<forwarded::Load>(&m.forwarded))
