@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "demo/sim/checkers/checker.hpp"
+#include "gossip/core/stamps.hpp"
 
 namespace geolru::sim {
 
@@ -53,14 +54,16 @@ Checker::Tellers Checker::tellers() const {
     } else {
       tellers.nodes.push_back(node);
       tellers.gc_horizons.push_back(world_.store(node).gc_horizons());
+      crdt::Stamps& told = tellers.told_up_to.emplace_back(world_.store(node).kept_horizons());
+      gossip::learn_stamps(told, world_.engine(node).watermarks());
     }
   }
   return tellers;
 }
 
-/// Of those that some teller holds, or held what superseded it, or has forgotten.
+/// Of those that some teller holds, or held what superseded it, or has forgotten. A write does not count if it was
+/// forgotten above every watermark and kept horizon, and no teller holds it.
 const Write* Checker::newest_told(const Tellers& tellers, KeyHash key) const {
-  if (tellers.are_all) return history_.newest(key);
   const auto newest_held = [&](KeyHash hash) {
     Version newest;
     for (const NodeId node : tellers.nodes) newest = std::max(newest, world_.version_at(node, hash));
@@ -68,10 +71,12 @@ const Write* Checker::newest_told(const Tellers& tellers, KeyHash key) const {
   };
   const Version own = newest_held(key), cleared = newest_held(crdt::clear_hash);
   return history_.newest(key, [&](const Write& write) {
-    return write.version() <= (write.is_clear() ? cleared : own) ||
-           std::ranges::any_of(tellers.gc_horizons, [&](const crdt::Stamps& gc_horizons) {
-             return crdt::find_stamp(gc_horizons, write.stamp.origin) >= write.stamp.hlc;
-           });
+    if (write.version() <= (write.is_clear() ? cleared : own)) return true;
+    const auto covers = [&](const crdt::Stamps& stamps) {
+      return crdt::find_stamp(stamps, write.stamp.origin) >= write.stamp.hlc;
+    };
+    if (std::ranges::none_of(tellers.gc_horizons, covers)) return tellers.are_all;
+    return std::ranges::any_of(tellers.told_up_to, covers);
   });
 }
 
