@@ -59,7 +59,8 @@ Hlc Replica::announced_part(Origin origin, Hlc horizon) {
 }
 
 Stamps Replica::announced(const Link& link, Stamps horizons) {
-  if (horizons.empty()) return horizons;
+  // A peer with other lists may keep keys whose stubs this node has forgotten as ordinary ones.
+  if (horizons.empty() || link.peer().key_rules != lists_fingerprint_) return horizons;
   std::ignore = gc_horizons();  // Notices whether the kept horizons are outdated.
   const StampsByOrigin& theirs = link.progress.watermarks();
   Hlc beaten;

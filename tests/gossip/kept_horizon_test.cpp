@@ -99,6 +99,26 @@ TEST_CASE_METHOD(Cluster,
   CHECK(streams(x, y));
 }
 
+TEST_CASE_METHOD(Cluster, "kept horizons: a peer with other lists learns of every forgotten write",
+                 "[resync]") {
+  Setup forgetful = keeping("eu", "lock");
+  forgetful.store.stub_slots = 0;
+  auto& x = wires.add(forgetful);
+  auto& y = wires.add(joining({&x}, keeping("us")));
+  settle(wires, x, y);
+  wires.set(x, "session", "v");
+  run(2s);
+  wires.cut(x, y);
+  // The logout of a writer that then dies arrives without a watermark.
+  const Hlc now = Hlc::at(wires.wall(x));
+  const geolru::crdt::Meta erase{x.store->hash("session"), {now, Origin{77}}, now, 60'000, true, true};
+  x.store->apply({.meta = erase}, x.store->clock().admit(now, wires.wall(x)).value(), {}, wires.wall(x));
+  REQUIRE_FALSE(x.store->peek(erase.hash));
+  wires.heal();
+  run(20s);
+  CHECK(wires.get(y, "session") == "-");
+}
+
 TEST_CASE("kept horizons: a member of protocol 13 does not count as keeping the same keys", "[resync]") {
   Wires wires;
   auto& node = wires.add();

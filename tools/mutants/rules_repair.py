@@ -157,6 +157,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "replica_.keeps_alike(link) ? heartbeat.kept_horizons : gc_horizons", "heartbeat.kept_horizons"),
     ("kept horizons: hidden writes do not hide those that they have beaten", "gossip/replication/replica.cpp",
      "if (beaten.is_zero()) return horizons;", "if (true) return horizons;"),
+    ("kept horizons: a peer with other lists is told the whole GC horizons", "gossip/replication/replica.cpp",
+     " || link.peer().key_rules != lists_fingerprint_) return horizons;", ") return horizons;"),
     ("kept horizons: they end a resync", "gossip/replication/streams/catch_up_sender.cpp",
      "  if (resyncing) end.kept_horizons = store_.kept_horizons();\n", ""),
     # Audits.
