@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "crdt/base/text.hpp"
+#include "lib/config/ranges.hpp"
 #include "lib/config/setup.hpp"
 
 namespace geolru {
@@ -73,7 +74,8 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
                     " bytes, so a short cut can cost the other side its values; if you meant " + reserve +
                     " MiB, write \"" + reserve + "MiB\"");
   }
-  if (const std::uint64_t needed = memory_needed_for(capacity_bytes, reserve_for(options, capacity_bytes));
+  const std::size_t reserve_bytes = reserve_for(options, is_replicated(options) ? capacity_bytes : 0);
+  if (const std::uint64_t needed = memory_needed_for(capacity_bytes, reserve_bytes);
       memory_limit && needed > *memory_limit) {
     lines.push_back(
         std::format("a cache with a capacity_bytes of {} may need {} MiB (1.2 times the capacity, plus "
