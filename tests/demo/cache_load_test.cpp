@@ -46,6 +46,7 @@ TEST_CASE("reads: the loader answers the first of a key, and the node those afte
 
 TEST_CASE("reads: what a node has no room for is answered by its neighbour, after one round trip", "[sim]") {
   Plan plan = plan_of({"us-east"}, 2);
+  plan.copies = 1;
   plan.load.keys = 30;
   plan.capacity_entries = {20};
   const RegionReport region = report_of(plan).regions.at(0);

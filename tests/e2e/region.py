@@ -113,7 +113,7 @@ def keeper_away(world):
 
 @case("region: when one of eight nodes is killed, what it kept is loaded again once and found afterwards")
 def killed_keeper(world):
-    nodes = one_region(world, "--capacity-entries", "100", "--fetch-timeout", "2s")
+    nodes = one_region(world, "--copies", "1", "--capacity-entries", "100", "--fetch-timeout", "2s")
     keys = [f"k-{n}" for n in range(400)]
     first, second, third, *_, killed = nodes
     expect(len(load_all(first, keys)) == len(keys), "all is loaded at first")
@@ -132,7 +132,7 @@ def killed_keeper(world):
 
 @case("region: eight small nodes together answer most of what one of them alone misses")
 def one_cache(world):
-    nodes = one_region(world, "--capacity-entries", "200")
+    nodes = one_region(world, "--copies", "1", "--capacity-entries", "200")
     keys = fill_in_slices(nodes[0], 1000, len(nodes) - 1, "k-")
     reader = nodes[1]
     alone = reader.ask("stats")["entries"]

@@ -88,9 +88,15 @@ std::vector<Call> all_calls() {
 
 TEST_CASE("bad_alloc: a call throws and changes nothing, and the cache goes on", "[memory]") {
   const bool has_neighbour = GENERATE(false, true);
-  Cache cache{has_neighbour ? node_options() : Options{.capacity_bytes = 512 << 10}};
+  Options options = has_neighbour ? node_options() : Options{.capacity_bytes = 512 << 10};
+  options.copies = 1;
+  Cache cache{options};
   std::optional<Cache> neighbour;
-  if (has_neighbour) neighbour.emplace(joining(cache));
+  if (has_neighbour) {
+    options = joining(cache);
+    options.copies = 1;
+    neighbour.emplace(options);
+  }
   cache.set("held", "v");
   int made = 0;
   for (const Call& call : all_calls()) {
