@@ -61,8 +61,8 @@ Checker::Tellers Checker::tellers() const {
   return tellers;
 }
 
-/// Of those that some teller holds, or held what superseded it, or has forgotten. A write does not count if it was
-/// forgotten above every watermark and kept horizon, and no teller holds it.
+/// Of those that some teller holds, or held what superseded it, or has forgotten. If a write was forgotten above every
+/// watermark and kept horizon, then it and the writes that it has beaten count only if they are held or announced.
 const Write* Checker::newest_told(const Tellers& tellers, KeyHash key) const {
   const auto newest_held = [&](KeyHash hash) {
     Version newest;
@@ -70,13 +70,19 @@ const Write* Checker::newest_told(const Tellers& tellers, KeyHash key) const {
     return newest;
   };
   const Version own = newest_held(key), cleared = newest_held(crdt::clear_hash);
+  const auto any_covers = [](const std::vector<crdt::Stamps>& all, const Write& write) {
+    return std::ranges::any_of(all, [&](const crdt::Stamps& stamps) {
+      return crdt::find_stamp(stamps, write.stamp.origin) >= write.stamp.hlc;
+    });
+  };
+  const Write* const hidden = history_.newest(key, [&](const Write& write) {
+    return any_covers(tellers.gc_horizons, write) && !any_covers(tellers.told_up_to, write);
+  });
   return history_.newest(key, [&](const Write& write) {
     if (write.version() <= (write.is_clear() ? cleared : own)) return true;
-    const auto covers = [&](const crdt::Stamps& stamps) {
-      return crdt::find_stamp(stamps, write.stamp.origin) >= write.stamp.hlc;
-    };
-    if (std::ranges::none_of(tellers.gc_horizons, covers)) return tellers.are_all;
-    return std::ranges::any_of(tellers.told_up_to, covers);
+    const bool is_hidden = hidden != nullptr && write.version() <= hidden->version();
+    if (is_hidden && !any_covers(tellers.told_up_to, write)) return false;
+    return tellers.are_all || any_covers(tellers.gc_horizons, write);
   });
 }
 
