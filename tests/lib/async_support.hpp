@@ -97,6 +97,7 @@ class Neighbours {
     options.listen = "127.0.0.1:0";
     options.fetch_timeout = patient_timeout;
     options.load_wait = 30s;
+    options.copies = std::min(options.copies, count - 1);
     for (std::size_t i = 0; i < count; ++i) {
       nodes_.push_back(std::make_unique<Cache>(options));
       options.seeds.push_back("127.0.0.1:" + std::to_string(Inspector::loop(*nodes_.back()).port()));

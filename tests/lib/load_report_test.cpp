@@ -155,10 +155,11 @@ TEST_CASE("load reports: a hung load takes no followers from load_wait after its
 }
 
 TEST_CASE("load reports: wait_at_most also ends the wait for another node's loader", "[lib][net]") {
-  Cache first{{.listen = "127.0.0.1:0", .fetch_timeout = patient_timeout, .load_wait = 60s}};
+  Cache first{{.listen = "127.0.0.1:0", .fetch_timeout = patient_timeout, .copies = 1, .load_wait = 60s}};
   Cache second{{.listen = "127.0.0.1:0",
                 .seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(first).port())},
                 .fetch_timeout = patient_timeout,
+                .copies = 1,
                 .load_wait = 60s}};
   REQUIRE(eventually(
       [&] { return Inspector::store(first).divides_keys() && Inspector::store(second).divides_keys(); }));

@@ -184,7 +184,7 @@ TEST_CASE("options: only a cache that listens or dials keeps what replication ne
 
 TEST_CASE("options: the reserve grows with the capacity, unless it is set", "[lib]") {
   constexpr std::size_t mib = 1 << 20;
-  Options options{.listen = "127.0.0.1:0"};
+  Options options{.seeds = {"127.0.0.1:1"}};
   CHECK(prepare(options).store.reserve_bytes == 64 * mib);
   options.capacity_bytes = 4'096 * mib;
   CHECK(prepare(options).store.reserve_bytes == 256 * mib);

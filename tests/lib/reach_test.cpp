@@ -116,7 +116,8 @@ TEST_CASE("entries: presence tells held, erased and unknown keys apart without a
   CHECK(coasts.west.presence("1") == KeyPresence::absent);
   CHECK(coasts.west.stats().fetches == 0);
 
-  Cache neighbour{{.region = "east", .listen = "127.0.0.1:0", .seeds = {address_of(coasts.east)}}};
+  Cache neighbour{
+      {.region = "east", .listen = "127.0.0.1:0", .seeds = {address_of(coasts.east)}, .copies = 1}};
   CHECK(eventually(
       [&] { return !neighbour.health().joining && neighbour.presence("none") == KeyPresence::unknown; }));
 }

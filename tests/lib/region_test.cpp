@@ -33,6 +33,7 @@ class Region {
       Options own = options;
       own.listen = "127.0.0.1:0";
       own.seeds = seeds;
+      own.copies = std::min(options.copies, count - 1);
       nodes_.push_back(std::make_unique<Cache>(own));
       seeds.push_back(address_of(*nodes_.back()));
     }

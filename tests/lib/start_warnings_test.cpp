@@ -67,8 +67,8 @@ TEST_CASE("start: a capacity that lacks its unit is logged", "[lib]") {
 }
 
 TEST_CASE("start: a member with a zone and one copy is warned", "[lib]") {
-  CHECK_THAT(start_warnings({.zone = "a"}, 1 << 20, std::nullopt).at(0),
+  CHECK_THAT(start_warnings({.copies = 1, .zone = "a"}, 1 << 20, std::nullopt).at(0),
              ContainsSubstring("set copies to 2"));
-  CHECK(start_warnings({.copies = 2, .zone = "a"}, 1 << 20, std::nullopt).empty());
-  CHECK(start_warnings({.follow = true, .zone = "a"}, 1 << 20, std::nullopt).empty());
+  CHECK(start_warnings({.zone = "a"}, 1 << 20, std::nullopt).empty());
+  CHECK(start_warnings({.copies = 1, .follow = true, .zone = "a"}, 1 << 20, std::nullopt).empty());
 }
