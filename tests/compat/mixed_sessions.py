@@ -23,7 +23,7 @@ def linked_by_wire(starters, regions):
     """Yields a wire and two servers with the lists. The second reaches the first only through the wire."""
     with Wire(0) as wire, rig.reserved_port() as port:
         wire.target_port = port
-        flags = [*LISTS, "--http", "any"]
+        flags = [*LISTS, "--http", "any", "--copies", "1"]
         first = starters[0].start(*flags, "--region", regions[0], "--listen", f"127.0.0.1:{port}",
                                   "--advertise", wire.address)
         second = starters[1].start(*flags, "--region", regions[1], "--listen", "127.0.0.1:0",

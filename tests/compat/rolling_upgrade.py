@@ -59,7 +59,9 @@ class Cluster:
             self.servers[name].stop()
             self.start_server(name, version)
             self.wait_until_ready()
-        expect(self.servers[name].metric("entries_restored_total") > 0, f"{name} has ignored its snapshot")
+        # A release cannot read today's snapshots, so its values come from the other servers.
+        restored = self.servers[name].metric("entries_restored_total")
+        expect((restored > 0) == (version is NEW), f"{name} has restored {restored} entries")
 
     def replace_follower(self, prefers, version):
         self.followers[prefers].finish()

@@ -241,7 +241,7 @@ def keys_elsewhere(client):
 
 def test_a_full_region_that_stops_keeps_its_keys_in_its_snapshots(world):
     def start_both():
-        flags = ["--listen", "127.0.0.1:0", "--capacity-entries", 1000]
+        flags = ["--listen", "127.0.0.1:0", "--capacity-entries", 1000, "--copies", 1]
         first = world.start(*flags, "--snapshot-dir", world.folder / "first")
         second = world.start(*flags, "--snapshot-dir", world.folder / "second",
                              "--seed", first.node_address())
