@@ -90,7 +90,7 @@ def check_waits(world, keeper, times, fetch_timeout):
       "other keys nothing", alone=True)
 def keeper_away(world):
     fetch_timeout = 0.8
-    nodes = one_region(world, "--capacity-entries", "100", "--fetch-timeout", "800ms")
+    nodes = one_region(world, "--copies", "1", "--capacity-entries", "100", "--fetch-timeout", "800ms")
     *others, keeper = nodes
     old = fill_in_slices(others[0], 700, len(others), "old-")
     keys = keys_to_load(others, old, 90)
