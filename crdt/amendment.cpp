@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "crdt/max_ttls.hpp"
-
 namespace geolru::crdt {
 namespace {
 
@@ -12,6 +10,8 @@ namespace {
 constexpr std::uint64_t change_step = 16;
 /// A change that sets a TTL is renewed this much further than a touch, so that a concurrent touch loses to it.
 constexpr Ms change_lead{3'000};
+/// A touch of a far entry moves this many ticks, so that it beats the two restamps that a partition can hide.
+constexpr std::uint64_t far_touch_step = 6;
 constexpr std::uint64_t ticks_per_ms = 1 << 16;
 /// A member repeats an amendment only against a record that is at most this many ticks higher. That covers three
 /// touches, and stays well below `change_step`.
@@ -57,18 +57,30 @@ Hlc time_after(const Meta& held, const Attributes& attributes, const AmendmentWi
     const Hlc place = wish.is_increment ? Hlc{} : place_by_age(held.as_of.ms(), rules.now);
     return {std::max(held.as_of.raw + change_step, place.raw) | 1};
   }
-  // A touch steps only if it would not win the tie, so that touches seldom add up to overtake a change. It wins
-  // against this node's own record by the stamp, and against a lower origin. An even time is left to its writer.
-  const Origin origin = held.stamp.origin;
-  const bool wins_tie = origin == rules.self || (origin < rules.self && held.as_of.raw % 2 == 1);
+  // A restamp during a partition needs a stamp of 45 days, so frequent touches that leave the entry far need no step.
+  const Ms span = rules.cap.span();
+  const bool may_meet_restamp = wish.ttl <= span / 2 || rules.now - held.stamp.hlc.ms() > span / 49;
+  if (held.lifetime() > span && may_meet_restamp) return {(held.as_of.raw + far_touch_step) | 1};
   // Records of one version must have equal attributes, and the end of a fresh period would differ.
-  return wins_tie && !attributes.fresh_for() ? held.as_of : load_time_after(held.as_of);
+  return attributes.fresh_for() ? load_time_after(held.as_of) : time_of_touch(held, rules.self);
+}
+
+/// Returns how long after its version the amended entry may live.
+Ms lifetime_max_for(const Meta& held, const AmendmentWish& wish, const TtlCap& cap) {
+  const Ms had = held.lifetime(), wanted = wish.ttl.value_or(had);
+  // Without a cap, only a counter needs to stay recognisable as having no TTL. A session is renewed less if it does not.
+  if (wanted == cap.standard() && had <= wanted && (cap.is_set() || !wish.ttl || !wish.is_no_counter))
+    return wanted;
+  // A far entry stays far unless even a renewal by half of the span reaches its TTL.
+  if (wanted > (had > cap.span() ? cap.span() / 2 : cap.span())) return no_expiry;
+  // The cap does not shorten the entry of a node that has a longer one.
+  return std::max(had, wanted) > cap.longest() ? cap.span() : cap.reach();
 }
 
 /// Returns the version time up to which the amendment is renewed, so that it reaches `needed` if possible.
-Hlc renewed_time(Hlc as_of, WallMs needed, const AmendmentWish& wish, const AmendmentRules& rules) {
-  if (wish.renewal == Renewal::none) return as_of;
-  const Ms margin = rules.max_ttl / (wish.renewal == Renewal::full ? 16 : 2);
+Hlc renewed_time(Hlc as_of, WallMs needed, Ms lifetime_max, const AmendmentWish& wish,
+                 const AmendmentRules& rules) {
+  const Ms margin = lifetime_max / (wish.renewal == Renewal::full ? 16 : 2);
   const Ms lead = wish.changes_value && wish.ttl ? std::min(change_lead, margin / 4) : Ms{0};
   if (needed + lead <= as_of.ms()) return as_of;
   // A renewal beats concurrent amendments, so an amendment that asks for no TTL renews only a very old version.
@@ -88,16 +100,18 @@ Amendment ending_at(WallMs expires, std::optional<Hlc> as_of, const Meta& held, 
   return {as_of, plan, from + plan.ttl()};
 }
 
-/// Plans an amendment whose entry ends at most `lifetime_max` after its version.
-Amendment plan_within(Ms lifetime_max, const Meta& held, const Attributes& attributes,
-                      const AmendmentWish& wish, const AmendmentRules& rules) {
-  const MaxTtls max_ttls{rules.max_ttl, rules.other_max_ttl};
-  EntryOptions kept = options_of(attributes, Ms{held.ttl_ms});
+}  // namespace
+
+Amendment plan_amendment(const Meta& held, const Attributes& attributes, const AmendmentWish& wish,
+                         const AmendmentRules& rules) {
+  const Ms lifetime_max = lifetime_max_for(held, wish, rules.cap);
+  EntryOptions kept = options_of(attributes, held.lifetime());
   if (wish.changes_value) kept.is_hash = wish.is_hash;
   for (const Tag tag : wish.added_tags) kept.tags.add(tag);
   const bool gains_tag = kept.tags.size() > attributes.tag_count();
-  const bool had_ttl = !max_ttls.is_unlimited(Ms{held.ttl_ms});
-  const bool has_ttl = wish.ttl ? !max_ttls.is_unlimited(*wish.ttl) : had_ttl;
+  const bool had_ttl = !rules.cap.is_unlimited(held.lifetime());
+  const bool has_ttl =
+      !rules.cap.is_unlimited(lifetime_max) || wish.ttl.value_or(held.lifetime()) != lifetime_max;
   // The entry ends by this long after its version. Otherwise a chain of touches could outlive the tombstone
   // that beats it.
   const Ms limit = has_ttl ? lifetime_max - Ms{1} : lifetime_max;
@@ -105,13 +119,13 @@ Amendment plan_within(Ms lifetime_max, const Meta& held, const Attributes& attri
   if (wish.ttl) {
     expires = rules.now + std::min(*wish.ttl, lifetime_max);
     expires += kept.stale_for;
-  } else if (!has_ttl && wish.renewal != Renewal::none && lifetime_max == rules.max_ttl) {
-    expires = rules.now + rules.max_ttl;
+  } else if (!has_ttl && wish.renewal != Renewal::none) {
+    expires = rules.now + lifetime_max;
   }
   // An entry with a TTL must not happen to live as long as one without.
   const auto end_from = [&](WallMs from) {
     const Ms lifetime = std::min(expires - from, limit);
-    return from + (has_ttl ? max_ttls.limited(lifetime) : lifetime);
+    return from + (has_ttl ? rules.cap.limited(lifetime) : lifetime);
   };
 
   const bool is_short = is_short_lived(held, rules.max_drift);
@@ -123,14 +137,14 @@ Amendment plan_within(Ms lifetime_max, const Meta& held, const Attributes& attri
   Hlc as_of = time_after(held, attributes, wish, gets_first_ttl, rules);
   if (gains_tag) as_of = std::max(as_of, load_time_after(wish.added_tags_erased_at));
   if (is_short) return ending_at(std::min(expires, held.expires()), as_of, held, kept, rules.now);
-  as_of = renewed_time(as_of, expires - limit, wish, rules);
+  // The version of a far entry may be older than any exact TTL reaches.
+  if (wish.renewal != Renewal::none || held.lifetime() > rules.cap.span())
+    as_of = renewed_time(as_of, expires - limit, lifetime_max, wish, rules);
   Amendment planned =
       ending_at(has_ttl ? end_from(as_of.ms()) : as_of.ms() + limit, as_of, held, kept, rules.now);
   planned.gets_first_ttl = gets_first_ttl;
   return planned;
 }
-
-}  // namespace
 
 EntryOptions options_of(const Attributes& attributes, Ms ttl) {
   return {.tags = attributes.tags(),
@@ -139,16 +153,12 @@ EntryOptions options_of(const Attributes& attributes, Ms ttl) {
           .is_hash = attributes.is_hash()};
 }
 
-/// Uses the longer `max_ttl` only if this node's own would cut the entry short. So even entries that stay in
-/// use come to fit a lowered `max_ttl`.
-Amendment plan_amendment(const Meta& held, const Attributes& attributes, const AmendmentWish& wish,
-                         const AmendmentRules& rules) {
-  const Amendment planned = plan_within(rules.max_ttl, held, attributes, wish, rules);
-  const WallMs needed = wish.ttl ? std::min(rules.now + *wish.ttl, held.expires()) : held.expires();
-  const bool is_cut =
-      wish.ttl > rules.max_ttl || (Ms{held.ttl_ms} > rules.max_ttl && planned.expires < needed);
-  if (!is_cut || rules.other_max_ttl <= rules.max_ttl) return planned;
-  return plan_within(rules.other_max_ttl, held, attributes, wish, rules);
+/// A touch steps only if it would not win the tie, so that touches seldom add up to overtake a change. It wins against
+/// this node's own record by the stamp, and against a lower origin. An even time is left to its writer.
+Hlc time_of_touch(const Meta& held, Origin self) {
+  const Origin origin = held.stamp.origin;
+  const bool wins_tie = origin == self || (origin < self && held.as_of.raw % 2 == 1);
+  return wins_tie ? held.as_of : load_time_after(held.as_of);
 }
 
 std::optional<Hlc> time_to_repeat(const Incoming& held, const Incoming& winner, const RepeatFacts& facts) {

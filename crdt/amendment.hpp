@@ -11,7 +11,7 @@
 // changes and many touches. Touches cannot do likewise, because they would then undo changes. Instead, a member
 // repeats a touch that has lost to an older one; see `time_to_repeat`.
 //
-// An entry "has no TTL" if it lives for all of either value of `max_ttl`; see max_ttls.hpp.
+// An entry "has no TTL" if it has no expiry, or exactly the lifetime of a write that names none; see ttl_cap.hpp.
 #pragma once
 
 #include <cstdint>
@@ -19,15 +19,17 @@
 
 #include "crdt/attributes.hpp"
 #include "crdt/register.hpp"
+#include "crdt/ttl_cap.hpp"
 
 namespace geolru::crdt {
 
-/// An entry expires within `max_ttl` of its version, so an amendment can prolong it further only by raising the
-/// version. This says how far the version may rise. A renewed entry beats the erases below its new version.
+/// Unless it is far, an entry expires within the *reach* of its version, which is `max_ttl` or 49 days. An amendment
+/// can prolong it further only by raising the version. This says how far the version may rise. A renewed entry beats
+/// the erases below its new version.
 enum class Renewal : std::uint8_t {
   none,
-  half,  ///< Up to `max_ttl` / 2 before now.
-  full,  ///< Up to `max_ttl` / 16 before now. A short-lived entry is lengthened by an ordinary write.
+  half,  ///< Up to half of the reach before now.
+  full,  ///< Up to 1/16 of the reach before now. A short-lived entry is lengthened by an ordinary write.
 };
 
 /// What the caller asks of an amendment.
@@ -49,12 +51,12 @@ struct AmendmentWish {
 
 /// The state of the amending node.
 struct AmendmentRules {
-  Ms max_ttl{}, max_drift{};
+  TtlCap cap;  ///< That of the caller.
+  Ms max_drift{};
   Origin self{};
   WallMs wall{};
   WallMs now{};           ///< The hybrid clock's time, which is never before `wall`.
   WallMs first_ttl_at{};  ///< When this node last gave an entry its first TTL.
-  Ms other_max_ttl{};
 };
 
 /// The plan for the record that an amendment writes.
@@ -70,6 +72,9 @@ struct Amendment {
 /// the length of the stale period.
 [[nodiscard]] Amendment plan_amendment(const Meta& held, const Attributes& attributes,
                                        const AmendmentWish& wish, const AmendmentRules& rules);
+
+/// Returns the lowest version time at which a new record of `self` beats `held`.
+[[nodiscard]] Hlc time_of_touch(const Meta& held, Origin self);
 
 /// What a member knows when a peer's record beats the one that it serves.
 struct RepeatFacts {

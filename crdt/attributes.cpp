@@ -22,11 +22,12 @@ bool are_valid_attributes(std::string_view bytes, std::size_t value_bytes) {
 }
 
 EntryPlan::EntryPlan(const EntryOptions& options, Ms age, Ms ttl, Ms limit) {
-  const Ms stale_for = options.is_absent ? Ms::zero() : std::min(options.stale_for, limit);
+  const Ms stale_max = limit <= exact_ttl_max ? limit : std::max(exact_ttl_max - age - ttl, Ms::zero());
+  const Ms stale_for = options.is_absent ? Ms::zero() : std::min(options.stale_for, stale_max);
   ttl_ = std::min(age + ttl + stale_for, limit);
   const Ms fresh_for = ttl_ - stale_for > age ? ttl_ - stale_for : std::min(age + ttl, ttl_);
-  const bool refreshes =
-      options.refresh_after && !options.is_absent && *options.refresh_after < fresh_for - age;
+  const bool refreshes = options.refresh_after && !options.is_absent &&
+                         *options.refresh_after < std::min(fresh_for, exact_ttl_max) - age;
 
   const std::size_t head = options.tags.size() | (refreshes ? Attributes::refresh_bit : 0) |
                            (fresh_for < ttl_ ? Attributes::expiry_bit : 0) |

@@ -8,7 +8,7 @@
 //   4 bytes       the logical expiry, if any
 //   5 bytes each  the tags, in ascending order
 //
-// Numbers are little-endian. Like the TTL, both times are milliseconds after the entry's `as_of`. Between its
+// Numbers are little-endian. Both times are milliseconds after the entry's `as_of`. Between its
 // logical expiry and the end of its TTL an entry is "stale": reads miss it, but a failed load may return it.
 #pragma once
 
@@ -18,6 +18,7 @@
 #include <optional>
 #include <string_view>
 
+#include "crdt/lifetime.hpp"
 #include "crdt/stamp.hpp"
 #include "crdt/tag.hpp"
 
@@ -102,8 +103,8 @@ class EntryPlan {
  public:
   /// Plans an entry that is written `age` after its `as_of`, and must be gone `limit` after its `as_of`. If
   /// `ttl` and the stale period do not fit together, `ttl` is shortened. If the stale period alone does not
-  /// fit, it gets what `ttl` leaves.
-  EntryPlan(const EntryOptions& options, Ms age, Ms ttl, Ms limit);
+  /// fit, it gets what `ttl` leaves. No stale period lasts beyond `exact_ttl_max`.
+  EntryPlan(const EntryOptions& options, Ms age, Ms ttl, Ms limit = no_expiry);
 
   /// Returns the TTL from `as_of`, stale period included.
   [[nodiscard]] Ms ttl() const { return ttl_; }

@@ -4,7 +4,6 @@
 #include <span>
 
 #include "crdt/base/mix.hpp"
-#include "crdt/max_ttls.hpp"
 
 namespace geolru::crdt {
 namespace {
@@ -12,10 +11,9 @@ namespace {
 /// Returns the longest time that `wish` may live after a backdated version. It keeps an entry without a TTL
 /// recognisable as such.
 Ms lifetime_from(Hlc as_of, const EntryPlan& wish, const AmendmentRules& rules) {
-  const MaxTtls max_ttls{rules.max_ttl, rules.other_max_ttl};
-  if (max_ttls.is_unlimited(wish.ttl())) return wish.ttl();
-  const Ms longest = wish.ttl() > rules.max_ttl ? max_ttls.longest() : rules.max_ttl;
-  return max_ttls.limited(std::min(rules.now - as_of.ms() + wish.ttl(), longest));
+  if (rules.cap.is_unlimited(wish.ttl())) return wish.ttl();
+  const Ms longest = wish.ttl() > rules.cap.reach() ? no_expiry : rules.cap.reach();
+  return rules.cap.limited(std::min(rules.now - as_of.ms() + wish.ttl(), longest));
 }
 
 Amendment backdated(Hlc as_of, Ms lifetime, const EntryPlan& wish, WallMs now) {
@@ -116,7 +114,7 @@ Amendment plan_session_set(const EntryPlan& wish, const KeyPast& past, bool is_r
     const WallMs came_by = std::min(past.late_news_at, is_group_erased ? WallMs::max() : past.came_by);
     if (rules.now >= std::max(erase.ms(), came_by) + logout_final_for) return ordinary;
     // The set repeats the erase, so that it has a stamp to confirm, and yet beats no later login.
-    const EntryPlan tombstone{{}, Ms{0}, rules.max_ttl, rules.max_ttl};
+    const EntryPlan tombstone{{}, Ms{0}, rules.cap.standard()};
     return {.as_of = Hlc{(erase.raw | 1) + 1}, .plan = tombstone, .is_dropped = true};
   }
   if (!is_replicated) return ordinary;
@@ -128,7 +126,7 @@ Amendment plan_session_set(const EntryPlan& wish, const KeyPast& past, bool is_r
   }
   if (past.unknown_up_to.is_zero()) return ordinary;
   // This node may have forgotten the session, so the set must still lose to a logout that is on its way.
-  const Hlc recently = Hlc::at(rules.now - std::min(write_late_after, rules.max_ttl / 2));
+  const Hlc recently = Hlc::at(rules.now - std::min(write_late_after, rules.cap.reach() / 2));
   const Hlc as_of = load_time_after(std::max({held.as_of, past.group_erased, past.unknown_up_to, recently}));
   return backdated(as_of, lifetime_from(as_of, wish, rules), wish, rules.now);
 }

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "crdt/lifetime.hpp"
 #include "crdt/stamp.hpp"
 #include "crdt/tag.hpp"
 
@@ -29,14 +30,15 @@ struct Meta {
   KeyHash hash{};
   Stamp stamp;               ///< When and where the record was made.
   Hlc as_of;                 ///< The time of the record's version. It is at most `stamp.hlc`.
-  std::uint32_t ttl_ms = 0;  ///< The record expires this long after `as_of`.
+  std::uint32_t ttl_ms = 0;  ///< The lifetime after `as_of`, as lifetime.hpp encodes it.
   bool deleted = false;      ///< The record is a tombstone.
   /// The key is known not to be a kept one. This mark serves records that travel without their key, and has no part
   /// in their order.
   bool is_ordinary = false;
 
   [[nodiscard]] Version version() const { return {as_of, stamp.origin}; }
-  [[nodiscard]] WallMs expires() const { return as_of.ms() + Ms{ttl_ms}; }
+  [[nodiscard]] WallMs expires() const { return expiry_of(as_of.ms(), ttl_ms); }
+  [[nodiscard]] Ms lifetime() const { return expires() - as_of.ms(); }
 };
 
 /// A tag erase is replicated as an erase of a hash that is reserved for the tag.

@@ -23,9 +23,14 @@ using WallMs = std::chrono::time_point<WallClockTag, Ms>;
 /// Milliseconds of a monotonic clock, for timers. The type differs from WallMs so that the two cannot be mixed.
 using SteadyMs = std::chrono::time_point<SteadyClockTag, Ms>;
 
-/// Identifies one incarnation of a node by a random 64-bit number. `none` and `others` are not nodes. If an
-/// origin is dropped early from a full table, its GC horizon is merged into the horizon of `others`.
-enum class Origin : std::uint64_t { none = 0, others = ~std::uint64_t{0} };
+/// Identifies one incarnation of a node by a random 64-bit number. The named values are not nodes.
+enum class Origin : std::uint64_t {
+  none = 0,
+  /// A watermark of `all` covers every origin. It replaces the rows of the origins that ended before it.
+  all = ~std::uint64_t{0} - 1,
+  /// If an origin is dropped early from a full table, its GC horizon is merged into the horizon of `others`.
+  others = ~std::uint64_t{0},
+};
 
 /// The 64-bit hash by which all nodes identify a key. See `hash_key`.
 enum class KeyHash : std::uint64_t {};

@@ -103,7 +103,7 @@ class TaggedStore {
   }
 
   Input& input_;
-  Store store_{{.capacity_bytes = 128 * 1024, .max_ttl = entry_ttl}, Origin{1}};
+  Store store_{{.capacity_bytes = 128 * 1024, .max_ttl = entry_ttl, .retained_for = entry_ttl}, Origin{1}};
   WallMs wall_{Ms{1'700'000'000'000}};
   std::map<std::string, Newest> newest_;
   std::map<Tag, Hlc> erased_;

@@ -57,7 +57,7 @@ class World {
     Setup setup;
     const std::uint8_t shape = input_.next();
     setup.store.capacity_bytes = 64 << 10;
-    setup.store.max_ttl = Ms{120'000};
+    setup.store.max_ttl = setup.store.retained_for = Ms{120'000};
     if ((shape & 1) != 0) setup.store.capacity_entries = 3;
     if ((shape & 2) != 0) setup.store.stub_slots = shape >> 6;
     if ((shape & 4) != 0) setup.store.stub_age_min = Ms{0};

@@ -177,7 +177,11 @@ bool allows(std::optional<bool> expected, bool actual) { return expected.value_o
 class Replica {
  public:
   explicit Replica(std::size_t shards)
-      : store_{{.capacity_bytes = store_bytes, .max_ttl = max_ttl, .max_drift = max_drift, .shards = shards},
+      : store_{{.capacity_bytes = store_bytes,
+                .max_ttl = max_ttl,
+                .retained_for = max_ttl,
+                .max_drift = max_drift,
+                .shards = shards},
                Origin{11}} {
     model_.see(wall_);
   }

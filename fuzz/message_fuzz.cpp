@@ -13,7 +13,7 @@ void check_records(const auto& message) {
   if constexpr (requires { message.records; }) {
     for (const geolru::crdt::Incoming& record : message.records) {
       const geolru::crdt::Meta& meta = record.meta;
-      CHECK(meta.as_of <= meta.stamp.hlc && Ms{meta.ttl_ms} <= samples::rules.max_ttl);
+      CHECK(meta.as_of <= meta.stamp.hlc);
       CHECK(meta.deleted ? !record.has_value : meta.hash != geolru::crdt::clear_hash);
       CHECK(geolru::crdt::are_valid_attributes(record.attributes, record.value.size()));
     }

@@ -38,6 +38,7 @@ class Pair {
             {.capacity_bytes = std::size_t{entries >= 240 ? 1024U : 16U} * 1024,  // in slabs, or on the heap
              .capacity_entries = entries % 32u,
              .max_ttl = Ms{20'000},
+             .retained_for = Ms{20'000},
              .shards = std::size_t{1} << (shape % 4),
              .stub_slots = shape & 16 ? std::optional<std::size_t>{shape >> 5} : std::nullopt,
              .stub_age_min = Ms{shape & 8 ? 0 : 100}},

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "crdt/attributes.hpp"
+#include "crdt/lifetime.hpp"
 #include "crdt/memory/arena.hpp"
 #include "crdt/memory/retired.hpp"
 #include "crdt/provenance.hpp"
@@ -100,7 +101,11 @@ class Block {
     return stamp;
   }
   [[nodiscard]] std::uint32_t ttl_ms() const { return ttl_ms_; }
-  [[nodiscard]] WallMs expires() const { return as_of().ms() + Ms{ttl_ms_}; }
+  [[nodiscard]] WallMs expires() const { return expiry_of(as_of().ms(), ttl_ms_); }
+  /// Equals `expires() <= now`, but a hit need not decode the TTL.
+  [[nodiscard]] bool has_expired(WallMs now) const {
+    return __builtin_expect(as_of().ms() + Ms{ttl_ms_} <= now, 0) && expires() <= now;
+  }
 
   [[nodiscard]] bool has_attributes() const { return (shape_ & attributes_flag) != 0; }
   [[nodiscard]] Attributes attributes() const {
@@ -113,7 +118,8 @@ class Block {
   [[nodiscard]] bool is_hash() const { return attributes().is_hash(); }
   /// Returns the logical expiry. From then until `expires()`, the entry is stale.
   [[nodiscard]] WallMs fresh_until() const {
-    return std::min(as_of().ms() + attributes().fresh_for().value_or(Ms{ttl_ms_}), expires());
+    const std::optional<Ms> fresh_for = attributes().fresh_for();
+    return fresh_for ? std::min(as_of().ms() + *fresh_for, expires()) : expires();
   }
   /// Returns when the entry should be loaded again, or WallMs::max() if never.
   [[nodiscard]] WallMs refresh_at() const {

@@ -32,13 +32,17 @@ class Origins {
 
     /// Returns the number of entries and stubs.
     [[nodiscard]] std::uint32_t held() const { return held_; }
+    /// Returns whether the origin has no entries or stubs, and no write or GC horizon after `time`.
+    [[nodiscard]] bool is_idle_since(WallMs time) const {
+      return held_ == 0 && std::max(newest, gc_horizon).ms() <= time;
+    }
 
    private:
     friend class Origins;
     std::uint32_t held_ = 0;
   };
 
-  /// The stamps of an origin that few writes need. They lie apart, because a row fills a cache line.
+  /// More stamps of an origin. They are not in its Row, which every write uses and which fills a cache line.
   struct Bounds {
     Hlc newest_guarded;  ///< Upper bound on the stamps of the origin's guarded stubs.
     Hlc kept_horizon;    ///< No guarded stub with a later stamp was forgotten. At most the GC horizon.
@@ -74,6 +78,8 @@ class Origins {
   [[nodiscard]] bool is_full() const {
     return rows_.size() >= limits::origins_per_shard_max && free_.empty();
   }
+  /// Returns whether there are so many origins that their rows cost more than their old stubs are worth.
+  [[nodiscard]] bool is_crowded() const { return numbers_.size() > limits::origins_crowded; }
   /// Returns whether the origin has a number, or can be given one.
   [[nodiscard]] bool can_add(Origin origin) const { return !is_full() || find(origin).has_value(); }
   /// Frees the number of an origin that has no entries or stubs.
@@ -92,12 +98,18 @@ class Origins {
   }
   /// Returns an upper bound on the stamps of dropped origins' events that have left the ring.
   [[nodiscard]] Hlc dropped_overrun() const { return dropped_overrun_; }
-  /// Retires the origins that have no entries or stubs, and no write or GC horizon after `time`.
-  void retire_idle_since(WallMs time) {
-    for (std::size_t i = 0; i < rows_.size(); ++i) {
-      if (rows_[i].held_ == 0 && std::max(rows_[i].newest, rows_[i].gc_horizon).ms() <= time)
-        retire(static_cast<std::uint16_t>(i));
+  /// Calls `visit(number, row, bounds)` for each origin.
+  void for_each(this auto& self, auto visit) {
+    for (std::size_t i = 0; i < self.rows_.size(); ++i) {
+      if (self.rows_[i].origin != Origin::none)
+        visit(static_cast<std::uint16_t>(i), self.rows_[i], self.bounds_[i]);
     }
+  }
+  /// Retires the origins that are idle since `time`.
+  void retire_idle_since(WallMs time) {
+    for_each([&](std::uint16_t number, const Row& row, const Bounds&) {
+      if (row.is_idle_since(time)) retire(number);
+    });
   }
   /// Called when `dropped_overrun()` is past retention.
   void forget_dropped() { dropped_overrun_ = {}; }

@@ -23,11 +23,21 @@ struct ScanFilter {
   /// For each shard, an event before which the peer was sent every change. May be empty.
   std::vector<std::uint64_t> sent_before = {};
 
+  /// Returns the stamp up to which the peer has the origin's writes.
+  [[nodiscard]] Hlc watermark_of(Origin origin) const {
+    const Hlc own = find_stamp(watermarks, origin);
+    return own.is_zero() ? find_stamp(watermarks, Origin::all) : own;
+  }
   [[nodiscard]] bool is_resync() const { return !resync_up_to.is_zero(); }
   [[nodiscard]] bool is_replay() const { return writer != Origin::none; }
   [[nodiscard]] std::uint64_t first_unsent(std::size_t shard) const {
     return sent_before.empty() ? 0 : sent_before[shard];
   }
+};
+
+/// The versions up to which a scan's own node may hold stale values, because it has missed forgotten writes.
+struct UnsafeVersions {
+  Hlc ordinary = {}, kept = ordinary;
 };
 
 /// The progress of a scan, from which another scan can resume.

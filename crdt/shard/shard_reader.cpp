@@ -107,7 +107,7 @@ bool can_answer_from_ring(const Shard& shard, const ScanFilter& filter) {
   if (filter.is_resync() || !shard.options().is_replicated()) return false;
   if (shard.origins().dropped_overrun() > find_stamp(filter.watermarks, Origin::others)) return false;
   for (const Origins::Row& row : shard.origins().rows()) {
-    if (!row.overrun.is_zero() && row.overrun > find_stamp(filter.watermarks, row.origin)) return false;
+    if (!row.overrun.is_zero() && row.overrun > filter.watermark_of(row.origin)) return false;
   }
   return true;
 }
@@ -116,7 +116,7 @@ bool can_answer_from_ring(const Shard& shard, const ScanFilter& filter) {
 std::uint64_t skip_covered(const Shard& shard, const ScanFilter& filter, std::uint64_t event) {
   Hlc covered{~std::uint64_t{0}};
   for (const Origins::Row& row : shard.origins().rows()) {
-    const Hlc watermark = find_stamp(filter.watermarks, row.origin);
+    const Hlc watermark = filter.watermark_of(row.origin);
     if (row.newest > watermark) covered = std::min(covered, watermark);
   }
   const std::uint64_t head = shard.ring().head();
@@ -128,11 +128,11 @@ std::uint64_t skip_covered(const Shard& shard, const ScanFilter& filter, std::ui
 std::optional<Outgoing> scanned(const Shard& shard, const ScanFilter& filter, const Meta& meta,
                                 const Block* block, const ScanStep& step, bool was_erased = false) {
   // The filter may omit a whole origin, but the peer needs a record that stands for an erase.
-  const bool is_covered = !was_erased && meta.stamp.hlc <= find_stamp(filter.watermarks, meta.stamp.origin);
+  const bool is_covered = !was_erased && meta.stamp.hlc <= filter.watermark_of(meta.stamp.origin);
   if (is_covered && meta.as_of > filter.resync_up_to) return std::nullopt;
   block = shard.value_to_send(meta, block, step.now);
   const bool is_served = block != nullptr;
-  const bool is_unsafe = meta.as_of <= step.unsafe_up_to;
+  const bool is_unsafe = meta.as_of <= (meta.is_ordinary ? step.unsafe.ordinary : step.unsafe.kept);
   Outgoing record{meta, BlockRef::share(is_served && !is_covered && !is_unsafe ? block : nullptr)};
   record.is_held = is_served && is_covered && !is_unsafe;
   const bool is_others = filter.is_replay() && meta.stamp.origin != filter.writer;
@@ -163,7 +163,7 @@ bool scan_changes(const Shard& shard, const ScanFilter& filter, Scan::Visit& vis
     if (step.bytes == 0 || step.looks == limits::slots_per_hold_max) return false;
     const ChangeRing::Event& event = shard.ring().at(visit.event);
     const Origin origin = shard.origins()[static_cast<std::uint16_t>(event.origin)].origin;
-    if (!counts(event) || event.stamped_by() <= find_stamp(filter.watermarks, origin)) continue;
+    if (!counts(event) || event.stamped_by() <= filter.watermark_of(origin)) continue;
     ++step.looks;
     const LookupKey key{shard.options().placement.hash_at(event.where()), event.where(), {}};
     const Known known = shard.find(key);

@@ -17,8 +17,8 @@ Drained drain(const Shard& shard, std::size_t number, RingCursor& cursor, Change
 /// The state of one call of `EngineStore::scan`.
 struct ScanStep {
   WallMs now;
-  Hlc unsafe_up_to;   ///< Values with a version at or below this time are not sent.
-  std::size_t bytes;  ///< Bytes that may still be appended to `out`.
+  UnsafeVersions unsafe;  ///< Such values are not sent.
+  std::size_t bytes;      ///< Bytes that may still be appended to `out`.
   std::vector<Outgoing>& out;
   Lane lane;
   std::size_t shard = 0;      ///< Index of the shard that is being visited.

@@ -39,7 +39,7 @@ Listing StoreCore::list(std::uint64_t position, std::size_t count, std::string_v
   const WallMs now = clock_.now(wall);
   const std::size_t step = std::clamp(count, listing_step_min, limits::slots_per_hold_max);
   Listing listing;
-  listing.is_partial = gc_floor_.covers(Hlc::at(std::max(now - options_.longest_ttl(), WallMs{}), 1));
+  listing.is_partial = gc_floor_.covers(Hlc::at(std::max(now - options_.cap().span(), WallMs{}), 1));
   std::size_t key_bytes = 0;
   ScanPoint at = point_at(position);
   std::vector<Slot> slots;

@@ -46,7 +46,7 @@ bool CallerStore::may_be_wanted(KeyHash key_hash, WallMs wall) {
 Written CallerStore::set(std::string_view key, std::string_view value, Ms ttl, WallMs wall,
                          const EntryOptions& entry) {
   if (has_rule(key)) return write_by_rule(key, value, ttl, wall, &entry);
-  const EntryPlan plan{entry, Ms::zero(), ttl, options_.longest_ttl()};
+  const EntryPlan plan{entry, Ms::zero(), ttl};
   return set(draft(key, value, false, plan.attributes()), plan.ttl(), wall);
 }
 
@@ -57,7 +57,7 @@ std::optional<Written> CallerStore::set_if(const Expected& expected, std::string
     const Written written = write_by_rule(key, value, ttl, wall, &entry, &expected);
     return written.stamp.hlc.is_zero() ? std::nullopt : std::optional{written};
   }
-  const EntryPlan plan{entry, Ms::zero(), ttl, options_.longest_ttl()};
+  const EntryPlan plan{entry, Ms::zero(), ttl};
   Draft prepared = draft(key, value, false, plan.attributes());
   // A failed attempt leaves the draft as it was.
   const auto attempt = [&] {
@@ -74,13 +74,13 @@ std::optional<Written> CallerStore::set_if(const Expected& expected, std::string
 Written CallerStore::erase(std::string_view key, KeyHash key_hash, WallMs wall) {
   if (is_tag_hash(key_hash)) [[unlikely]]
     return erase_tag(tag_of(key_hash), wall);
-  return write(lookup_key(key_hash, key), {}, true, options_.max_ttl, wall);
+  return write(lookup_key(key_hash, key), {}, true, standard_ttl_, wall);
 }
 
 Written CallerStore::clear(WallMs wall) {
   const Lock clearing{clear_mutex_};
   const ScopedFlag under_way{is_clearing_};
-  const Written written = write(lookup_key(clear_hash), {}, true, options_.max_ttl, wall);
+  const Written written = write(lookup_key(clear_hash), {}, true, standard_ttl_, wall);
   spread_clear({written.stamp.hlc, written.stamp.origin}, !OnBehalf::of_other());
   return written;
 }
@@ -89,7 +89,7 @@ Written CallerStore::erase_tag(Tag erased, WallMs wall) {
   prepare_tag_erase(erased);
   const Lock clearing{clear_mutex_};
   const ScopedFlag under_way{is_clearing_};
-  const Written written = write(lookup_key(tag_hash(erased)), {}, true, options_.max_ttl, wall);
+  const Written written = write(lookup_key(tag_hash(erased)), {}, true, standard_ttl_, wall);
   if (erased == database_zero)
     spread_clear({written.stamp.hlc, written.stamp.origin}, !OnBehalf::of_other(), true);
   return written;

@@ -8,11 +8,6 @@
 namespace geolru::crdt {
 namespace {
 
-/// Removes the GC horizons up to `forgotten`. Every write from before that time has expired on all nodes.
-void drop_gc_horizons_up_to(Stamps& gc_horizons, WallMs forgotten) {
-  std::erase_if(gc_horizons, [&](const auto& gc_horizon) { return gc_horizon.second.ms() <= forgotten; });
-}
-
 /// If the GC horizons do not fit into a digest, merges the lowest ones into the horizon of Origin::others.
 void fold_gc_horizons(Stamps& gc_horizons) {
   if (gc_horizons.size() < limits::digest_rows_max) return;
@@ -28,15 +23,31 @@ void fold_gc_horizons(Stamps& gc_horizons) {
   raise_stamp(gc_horizons, Origin::others, up_to);
 }
 
-/// Returns `horizons` without those up to `forgotten`, and raised to `adopted`.
-Stamps joined(Stamps horizons, const Stamps& adopted, WallMs forgotten) {
-  drop_gc_horizons_up_to(horizons, forgotten);
-  for (const auto& [origin, horizon] : adopted) raise_stamp(horizons, origin, horizon);
+}  // namespace
+
+/// Removes the horizons that are past retention, and merges the oldest of the others.
+void EngineStore::condense(Stamps& horizons) const {
+  const WallMs forgotten = clock_.last().ms() - retention_;
+  Hlc merged;
+  std::erase_if(horizons, [&, up_to = merged_up_to_.load()](const auto& row) {
+    if (row.second.ms() > forgotten && row.second <= up_to) merged = std::max(merged, row.second);
+    return row.second.ms() <= forgotten || row.second <= up_to;
+  });
+  if (!merged.is_zero()) raise_stamp(horizons, Origin::all, merged);
   fold_gc_horizons(horizons);
+}
+
+Stamps EngineStore::joined(Stamps horizons, const Stamps& adopted) const {
+  for (const auto& [origin, horizon] : adopted) raise_stamp(horizons, origin, horizon);
+  condense(horizons);
   return horizons;
 }
 
-}  // namespace
+void EngineStore::merge_horizons_up_to(Hlc covered) {
+  if (merged_up_to_.exchange(covered) == covered) return;
+  are_gc_horizons_replaced_ = true;
+  gc_floor_.revise();
+}
 
 void EngineStore::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks) {
   each_shard([&](Shard& shard) { shard.stubs().keep_uncovered(watermarks); });
@@ -67,8 +78,7 @@ Stamps EngineStore::gc_horizons() {
       if (!row.gc_horizon.is_zero()) raise_stamp(gc_horizons, row.origin, row.gc_horizon);
     }
   });
-  drop_gc_horizons_up_to(gc_horizons, clock_.last().ms() - retention_);
-  fold_gc_horizons(gc_horizons);
+  condense(gc_horizons);
   return gc_horizons;
 }
 
@@ -82,14 +92,11 @@ Stamps EngineStore::kept_horizons() {
       raise_stamp(kept, Origin::others, of_others);
   }
   each_shard([&](const Shard& shard) {
-    const Origins& origins = shard.origins();
-    for (std::size_t i = 0; i < origins.rows().size(); ++i) {
-      const Hlc horizon = origins.bounds(static_cast<std::uint16_t>(i)).kept_horizon;
-      if (!horizon.is_zero()) raise_stamp(kept, origins.rows()[i].origin, horizon);
-    }
+    shard.origins().for_each([&](std::uint16_t, const Origins::Row& row, const Origins::Bounds& bounds) {
+      if (!bounds.kept_horizon.is_zero()) raise_stamp(kept, row.origin, bounds.kept_horizon);
+    });
   });
-  drop_gc_horizons_up_to(kept, clock_.last().ms() - retention_);
-  fold_gc_horizons(kept);
+  condense(kept);
   return kept;
 }
 
@@ -110,24 +117,23 @@ std::optional<Stamps> EngineStore::take_risen_gc_horizons() {
   if (are_gc_horizons_replaced_.exchange(false)) return std::nullopt;
   Stamps risen;
   each_shard([&](Shard& shard) { shard.stubs().take_risen(risen); });
-  drop_gc_horizons_up_to(risen, clock_.last().ms() - retention_);
+  condense(risen);
   return risen;
 }
 
 void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons, const Stamps& kept_horizons) {
   {
     const Lock adopting{adopted_mutex_};
-    const WallMs forgotten = clock_.last().ms() - retention_;
     // The writes behind a risen horizon may have beaten any write that the adopted watermarks cover.
     const Hlc latest = Hlc::end_of(clock_.last().ms() + 2 * options_.max_drift);
     Stamps risen;
     for (const auto& [origin, gc_horizon] : gc_horizons) {
       if (gc_horizon > find_stamp(adopted_gc_horizons_, origin)) raise_stamp(risen, origin, latest);
     }
-    adopted_beaten_ = joined(adopted_beaten_, risen, forgotten);
+    adopted_beaten_ = joined(adopted_beaten_, risen);
     // Both are copied first, so that a failed allocation changes no horizon.
-    Stamps all = joined(adopted_gc_horizons_, gc_horizons, forgotten);
-    adopted_kept_horizons_ = joined(adopted_kept_horizons_, kept_horizons, forgotten);
+    Stamps all = joined(adopted_gc_horizons_, gc_horizons);
+    adopted_kept_horizons_ = joined(adopted_kept_horizons_, kept_horizons);
     adopted_gc_horizons_ = std::move(all);
   }
   Hlc highest;

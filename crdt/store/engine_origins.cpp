@@ -33,6 +33,7 @@ void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
     adopted_gc_horizons_.clear();
     adopted_kept_horizons_.clear();
     adopted_beaten_.clear();
+    merged_up_to_ = Hlc{};
   }
   {
     const Lock lock{oversize_.mutex};
@@ -74,6 +75,29 @@ Hlc EngineStore::newest(Origin origin) {
       newest = std::max(newest, shard.origins()[*number].newest);
   });
   return newest;
+}
+
+void EngineStore::retire_writers(WallMs old) {
+  const Lock adopting{adopted_mutex_};
+  for (std::size_t i = 0; i < shards_.size(); ++i) {
+    const Hold shard{*this, i};
+    if (!shard->origins().is_crowded()) continue;
+    // The horizons keep their origins. Under Origin::others, they would make every peer resync.
+    shard->origins().for_each([&](std::uint16_t, const Origins::Row& row, const Origins::Bounds& bounds) {
+      if (!row.is_idle_since(old) || row.gc_horizon.is_zero()) return;
+      raise_stamp(adopted_gc_horizons_, row.origin, row.gc_horizon);
+      if (!bounds.kept_horizon.is_zero())
+        raise_stamp(adopted_kept_horizons_, row.origin, bounds.kept_horizon);
+      if (!shard->stubs().is_covered(row.origin, row.gc_horizon))
+        raise_stamp(adopted_beaten_, row.origin, bounds.beaten);
+      are_gc_horizons_replaced_ = true;
+    });
+    shard->retire_idle_origins(old);
+    shard->stubs().forget_up_to(old);
+    trim_stubs(*shard);
+  }
+  for (Stamps* const adopted : {&adopted_gc_horizons_, &adopted_kept_horizons_, &adopted_beaten_})
+    condense(*adopted);
 }
 
 bool EngineStore::evict_origins(const PriorityOf& priority_of) {

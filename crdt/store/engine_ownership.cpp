@@ -7,6 +7,7 @@ namespace geolru::crdt {
 
 void EngineStore::share_keys(const std::shared_ptr<const Owners>& owners) {
   divides_keys_.store(owners != nullptr && owners->divides_keys(), std::memory_order_relaxed);
+  has_other_owners_.store(owners != nullptr && owners->has_others(), std::memory_order_relaxed);
   each_shard([&](Shard& shard) { shard.evictor().set_owners(owners); });
 }
 
@@ -146,8 +147,7 @@ std::vector<Meta> EngineStore::erased_namespaces() {
   each_shard([](const Shard&) {});
   std::vector<Meta> erases;
   for (const auto& [tag, at] : erased_tags_.namespaces())
-    erases.push_back(
-        {tag_hash(tag), {at, self()}, at, static_cast<std::uint32_t>(options_.max_ttl.count()), true});
+    erases.push_back({tag_hash(tag), {at, self()}, at, encode_ttl(standard_ttl_), true});
   return erases;
 }
 

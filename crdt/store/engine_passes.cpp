@@ -46,10 +46,9 @@ Visited EngineStore::visited(const Scan& scan) const {
 }
 
 bool EngineStore::scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out,
-                       Hlc unsafe_up_to, const Lane& lane) {
+                       UnsafeVersions unsafe, const Lane& lane) {
   scan.looks = 0;
-  ScanStep step{
-      .now = clock_.now(wall), .unsafe_up_to = unsafe_up_to, .bytes = bytes, .out = out, .lane = lane};
+  ScanStep step{.now = clock_.now(wall), .unsafe = unsafe, .bytes = bytes, .out = out, .lane = lane};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     step.shard = i;
     for (bool done = false; !done;) {

@@ -47,6 +47,7 @@ struct Operation {
   /// If set, the entry expires at exactly this time instead of after `ttl`.
   std::optional<WallMs> expires = std::nullopt;
   bool is_save = false;  ///< The erase of a session is no logout, and competes like a set of that session.
+  std::optional<Ms> max_ttl = std::nullopt;  ///< That of the caller. Unset: that of the executing node.
 
   /// Returns true if the operation replaces or erases the entry, whatever it is.
   [[nodiscard]] bool is_blind() const {

@@ -102,7 +102,7 @@ KeyPast StoreCore::past_of(Shard& shard, const LookupKey& key, KeyRule rule, con
     // After an erase of one of its tags, it does count as one, because the copy may never have had that tag.
     const Hlc doubtful_up_to = std::max({past.group_erased, erases.unknown_up_to, shard.withheld_up_to()});
     if (rule == KeyRule::session && last_version > doubtful_up_to && gc_floor_.covers(last_version))
-      past.held = Meta{.as_of = last_version, .ttl_ms = static_cast<std::uint32_t>(options_.max_ttl.count())};
+      past.held = Meta{.as_of = last_version, .ttl_ms = encode_ttl(standard_ttl_)};
     return past;
   }
   past.held = shard.meta_of(key, known);
@@ -168,14 +168,14 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
 Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const bool is_set = operation.action == Action::set;
-  const Ms ttl =
-      operation.expires
-          ? options_.max_ttls().limited(std::clamp(*operation.expires - now, Ms{1}, options_.longest_ttl()))
-          : operation.ttl;
+  const TtlCap callers = cap(operation.max_ttl);
+  const Ms asked = operation.expires ? callers.limited(std::clamp(*operation.expires - now, Ms{1}, no_expiry))
+                                     : operation.ttl;
+  const Ms ttl = cap(no_expiry).cut(asked);
   if (operation.action == Action::erase || !seen.entry || (is_set && !operation.keeps_expiry)) {
     const EntryPlan plan = operation.action == Action::erase
-                               ? EntryPlan{{}, Ms::zero(), options_.max_ttl, options_.max_ttl}
-                               : EntryPlan{operation.entry, Ms::zero(), ttl, options_.longest_ttl()};
+                               ? EntryPlan{{}, Ms::zero(), standard_ttl_}
+                               : EntryPlan{operation.entry, Ms::zero(), ttl, cluster_max_ttl()};
     return {std::nullopt, plan, now + plan.ttl()};
   }
   const bool keeps_expiry = operation.keeps_expiry && operation.action != Action::expire;
@@ -193,18 +193,17 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
       .added_tags_erased_at = std::max(seen.tag_erases.latest, seen.tag_erases.unknown_up_to),
       .is_no_counter = is_listed && !is_number,
       .is_increment = is_increment};
-  Amendment planned = plan_amendment(*seen.meta, seen.entry->attributes(), wish,
-                                     {options_.max_ttl, options_.max_drift, self(), wall, now,
-                                      first_ttl_at_.load(std::memory_order_relaxed), options_.other_max_ttl});
+  Amendment planned = plan_amendment(
+      *seen.meta, seen.entry->attributes(), wish,
+      {callers, options_.max_drift, self(), wall, now, first_ttl_at_.load(std::memory_order_relaxed)});
   if (planned.gets_first_ttl) first_ttl_at_.store(wall, std::memory_order_relaxed);
   return planned;
 }
 
 Amendment StoreCore::plan_by_rule(const EntryPlan& wish, const KeyPast& past, const Execution& how,
-                                  WallMs wall) {
+                                  TtlCap cap, WallMs wall) {
   const WallMs now = how.made_at ? how.made_at->ms() : clock_.now(wall);
-  const AmendmentRules rules{options_.max_ttl,      options_.max_drift, self(), wall, now, {},
-                             options_.other_max_ttl};
+  const AmendmentRules rules{cap, options_.max_drift, self(), wall, now};
   Amendment planned = past.rule == KeyRule::database
                           ? plan_database_set(wish, past, options_.key_rules.period, rules)
                           : plan_session_set(wish, past, options_.replicated, rules);
@@ -219,7 +218,8 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
   if (operation.action == Action::increment && !(sum = sum_of(seen.entry.get(), operation.amount)))
     return Decision{.outcome = Outcome::declined, .entry = seen.entry, .meta = seen.meta};
   Amendment planned = plan_write(operation, seen, wall);
-  if (seen.past) planned = plan_by_rule(planned.plan, *seen.past, how, wall);
+  const TtlCap callers = cap(operation.max_ttl);
+  if (seen.past) planned = plan_by_rule(planned.plan, *seen.past, how, callers, wall);
   // Only a tombstone with an even version is a logout.
   if (seen.past && operation.action == Action::erase && !planned.as_of)
     planned.as_of = load_time_after(clock_.last());
@@ -268,10 +268,10 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
     if (is_clearing_.load(std::memory_order_acquire) || erased_tags_.count() != tag_erases)
       return std::nullopt;
     Ms ttl = planned.plan.ttl();
-    if (const MaxTtls max_ttls = options_.max_ttls(); !planned.as_of && !max_ttls.is_unlimited(ttl))
-      ttl = max_ttls.limited(std::max(planned.expires - stamp.hlc.ms(), Ms{1}));
-    const Meta meta{key.hash, stamp, planned.as_of.value_or(stamp.hlc),
-                    static_cast<std::uint32_t>(ttl.count()), deletes};
+    if (!planned.as_of && !callers.is_unlimited(ttl))
+      ttl = callers.limited(std::max(planned.expires - stamp.hlc.ms(), Ms{1}));
+    const Hlc as_of = planned.as_of.value_or(stamp.hlc);
+    const Meta meta{key.hash, stamp, as_of, encode_ttl(as_of.ms(), ttl), deletes};
     Written written;
     const Stored stored = put_own(shard, meta, key, std::move(block), Provenance::written, written);
     if (decision.entry) decision.entry.get()->set_write(meta.as_of, stamp.hlc, meta.ttl_ms, 0);

@@ -1,5 +1,6 @@
 // crdt/store/store_write.cpp – makes the writes of this node: copies their values, stamps them, and queues
 // them for the links.
+#include <tuple>
 #include <utility>
 
 #include "crdt/base/flatten.hpp"
@@ -32,7 +33,8 @@ namespace geolru::crdt {
   Operation set{.key = key, .action = Operation::Action::set, .value = value, .ttl = ttl};
   Execution how{.lacks_nothing = true};
   if (entry != nullptr) set.entry = *entry;
-  if (expected != nullptr) how.last_version = expected->last_version;
+  if (expected != nullptr)
+    std::tie(how.last_version, set.max_ttl) = std::tie(expected->last_version, expected->max_ttl);
   if (expected != nullptr && !(how.stamp_by = expected->stamp_by)) {
     set.condition = Operation::Condition::unchanged;
     set.seen = identify_entry(expected->entry);
@@ -51,6 +53,10 @@ BlockRef StoreCore::make_block(const LookupKey& key, std::string_view value, boo
   if (why_no_space(key, key.key.size() + value.size() + Block::stamp_bytes(is_load) + attributes.size()))
     return {};
   return BlockRef{Block::make(*arena_, key.key, value, is_load, attributes)};
+}
+
+[[gnu::noinline]] std::uint32_t StoreCore::encode_long_ttl(WallMs from, Ms ttl) const {
+  return encode_ttl(from, cap(no_expiry).cut(ttl));
 }
 
 /// If there is no block and `deletes` is false, the value was too large, and the write becomes a stub.
@@ -74,7 +80,9 @@ Written StoreCore::write(const LookupKey& key, BlockRef&& block, bool deletes, M
         return std::nullopt;
       if (expected->keeps_expiry) ttl = expected->entry->fresh_until() - now;
     }
-    const Meta meta{key.hash, stamp, stamp.hlc, static_cast<std::uint32_t>(ttl.count()), deletes};
+    const std::uint32_t code =
+        ttl <= standard_ttl_ ? static_cast<std::uint32_t>(ttl.count()) : encode_long_ttl(stamp.hlc.ms(), ttl);
+    const Meta meta{key.hash, stamp, stamp.hlc, code, deletes};
     const Stored stored = put_own(shard, meta, key, std::move(block), Provenance::written, written);
     // Noted under the lock, so the erase is in force here before any watermark covers it.
     if (is_tag_erase(meta)) note_tag_erase(meta);

@@ -3,7 +3,7 @@
 // The cache is the only place that has the sessions, so any of them may be forgotten: its user logs in again.
 // What must not happen is that a session that was ended comes back. The last write of a key wins, so a
 // request that wrote the session anew to prolong it could undo a logout made meanwhile in another region.
-// Requests therefore use `touch`, which loses to any logout. A session ends at most `max_ttl` after its login.
+// Requests therefore use `touch`, which loses to any logout. A session ends at most 49 days after its login.
 //
 // A region that is cut off misses logins and logouts. A new session is unknown there, and an ended session
 // stays valid until the link is back or the session expires. `end` reports whether that may be the case.

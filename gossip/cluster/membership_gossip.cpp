@@ -204,7 +204,7 @@ void MembershipGossip::write_self(Now now, bool left, bool never_wrote) {
                    .never_wrote = never_wrote,
                    .serves = options_.serves_followers,
                    .zone = options_.zone,
-                   .version = protocol_version};
+                   .version = version_};
   if (now.steady >= self_written_at_ + timing::member_rewrite) reclaims_ = 0;
   self_written_at_ = now.steady;
   self_due_at_ = now.steady + timing::member_rewrite;

@@ -19,6 +19,10 @@ class MembershipGossip : Component {
 
   void new_incarnation(Now now);
   [[nodiscard]] WallMs began() const { return began_; }
+  /// Sets this node's Member::version. A change makes its record due.
+  void set_version(std::uint32_t version) {
+    if (std::exchange(version_, version) != version) self_due_at_ = {};
+  }
   /// Writes and announces this node's membership record. Does nothing while this node's clock is wrong.
   void write_self(Now now, bool left, bool never_wrote = false);
   void renew_self_if_due(Now now) {
@@ -57,6 +61,7 @@ class MembershipGossip : Component {
   const OwnClockQuarantine& clock_skew_;
   OwnAddressDiscovery own_host_{links_, view_.membership};
   WallMs began_{};
+  std::uint32_t version_ = protocol_version;
   bool has_met_other_host_ = false;  // A link has been established over an address other than loopback.
   bool has_address_ = false;         // Caches whether own_address() has a result.
   SteadyMs self_written_at_{}, self_due_at_{};

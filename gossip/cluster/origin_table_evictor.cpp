@@ -6,7 +6,7 @@ namespace geolru::gossip {
 
 crdt::RetentionPriority OriginTableEvictor::priority_of(Now now, Origin origin) const {
   using enum crdt::RetentionPriority;
-  if (origin == store_.self() || origin == Origin::others || links_.with(origin) != nullptr) return kept;
+  if (origin == store_.self() || origin >= Origin::all || links_.with(origin) != nullptr) return kept;
   const Member* member = view_.membership.find(origin);
   if (member != nullptr && !member->left && !view_.peers.looks_gone(now, *member)) return kept;
   return member != nullptr || view_.watermarks.was_member(origin) ? gone : stranger;

@@ -96,7 +96,7 @@ WallMs RememberedTopologyArbiter::first_isolated_write() const {
 WallMs RememberedTopologyArbiter::applied_before(Now now) const {
   WallMs oldest = WallMs::max();
   if (stage_ == Stage::decided) return oldest;
-  const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention();
+  const WallMs horizon = store_.clock().now(now.wall) - store_.options().patience();
   for (const auto& [name, in_step] : file_->regions) {
     if (in_step > horizon) oldest = std::min(oldest, in_step);
   }

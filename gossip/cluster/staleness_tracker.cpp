@@ -68,7 +68,7 @@ crdt::AppliedBefore StalenessTracker::applied_before(Now now) const {
     if (peers_.is_alive(now, member->origin)) oldest.of_heard = std::min(oldest.of_heard, heard);
   }
   // This node may have started after the records of an absent region's members had expired.
-  const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention();
+  const WallMs horizon = store_.clock().now(now.wall) - store_.options().patience();
   for (const auto& [name, region] : absent_peers_.regions()) {
     if (region.is_inherited && region.since > horizon) oldest.of_all = std::min(oldest.of_all, *region.since);
   }
@@ -79,7 +79,8 @@ bool StalenessTracker::has_applied(Now now, const Stamp& write) const {
   // A write that has expired on every node counts as applied, because its watermark may have been dropped.
   const bool has_expired = write.hlc.ms() + store_.options().retention() < store_.clock().now(now.wall);
   if (has_expired || write.origin == store_.self()) return true;
-  return write.hlc <= watermarks_.of(write.origin) && !store_.hides_replicas();
+  return write.hlc <= std::max(watermarks_.of(write.origin), watermarks_.of(Origin::all)) &&
+         !store_.hides_replicas();
 }
 
 bool StalenessTracker::is_caught_up(Now now) const {
@@ -92,7 +93,9 @@ bool StalenessTracker::is_caught_up(Now now) const {
     if (is_behind(origin, store_.clock().now(now.wall))) return false;
     // For other members' writes, compare with the peer's watermark, as the peer cannot supply anything newer.
     for (const auto& [other, member] : membership_.all()) {
-      if (other != store_.self() && is_behind(other, link->progress.watermarks().find(other).ms()))
+      const Hlc theirs = link->progress.watermarks().find(other);
+      if (other != store_.self() && theirs > link->progress.watermarks().floor() &&
+          is_behind(other, theirs.ms()))
         return false;
     }
   }
@@ -102,7 +105,7 @@ bool StalenessTracker::is_caught_up(Now now) const {
 void StalenessTracker::on_members_lost(Now now, std::vector<Member> lost) {
   lost.insert(lost.begin(), lost_.begin(), lost_.end());
   lost_.clear();
-  const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention();
+  const WallMs horizon = store_.clock().now(now.wall) - store_.options().patience();
   for (const Member* member : lost.empty() ? FailureDetector::Members{} : peers_.running_members(lost)) {
     const bool has_expired = member->region != options_.region && membership_.find(member->origin) == nullptr;
     if (has_expired && watermarks_.of(member->origin).ms() >= horizon) lost_.push_back(*member);

@@ -34,7 +34,7 @@ enum class Topic : std::uint8_t {
   peer_disconnected,  // The peer closed a link.
   node_refused,       // This node refused a peer's hello.
   refused_by,         // A peer refused this node.
-  ttl_cut,            // A peer lacks other_max_ttl.
+  ttl_cut,            // A node of release 0.9 limits all TTLs.
   stamp_refused,      // This node refused a peer's stamp.
   stamp_refused_by,
   turned_away,

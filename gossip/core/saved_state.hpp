@@ -37,6 +37,7 @@ struct SavedState {
   bool holds_all = false;
   /// The node was cut off from a running peer, and has forgotten writes that it lacks.
   bool has_outrun_peer = false;
+  bool knew_old_node = false;  ///< See OldNodeTtlCap.
 
   friend bool operator==(const SavedState&, const SavedState&) = default;
 };
@@ -44,6 +45,7 @@ struct SavedState {
 struct RestartOptions {
   Ms max_age{600'000};              ///< Restored values are dropped if they stay unconfirmed for this long.
   bool serves_unconfirmed = false;  ///< Serve restored values after `connect_timeout`, confirmed or not.
+  bool takes_local = false;         ///< A member also loads the snapshot of a local cache.
   /// Set if the store was filled from a snapshot before the engine started.
   std::optional<SavedState> restored = std::nullopt;
   /// Set if an earlier run of this member has left a usable file "members".

@@ -65,6 +65,9 @@ struct EngineOptions {
   /// lets a simulator tell the results of such messages apart, so it may poll the engine.
   std::function<void(LinkId, std::span<const std::byte> payload)> on_held_message = {};
 
+  /// With more watermarks, the oldest are merged; see EndedWriterRetirer. Only tests lower it.
+  std::size_t watermarks_max = limits::digest_rows_max / 2;
+
   /// Returns true if this node has a zone, and it is the given one.
   [[nodiscard]] bool is_own_zone(const std::string& other) const { return !zone.empty() && zone == other; }
 };

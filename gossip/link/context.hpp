@@ -19,7 +19,7 @@ struct Context {
   EngineStats stats;
   Timers timers;
   Links links;
-  Outbox outbox{stats, store.options().longest_ttl()};
+  Outbox outbox{stats};
   InvalidationBarrier barrier{store.follower_rows(), links};
 };
 

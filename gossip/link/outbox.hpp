@@ -32,7 +32,7 @@ enum class Priority : std::uint8_t { data, control };
 
 class Outbox {
  public:
-  Outbox(EngineStats& stats, Ms longest_ttl) : stats_{stats}, longest_ttl_{longest_ttl} {}
+  explicit Outbox(EngineStats& stats) : stats_{stats} {}
 
   /// This bit is set in the id of each request that this node makes on behalf of a follower. add() queues the
   /// result of such a request for take_for_followers(), instead of passing it out of the engine.
@@ -62,15 +62,12 @@ class Outbox {
   /// Sends a message on a link between a follower and a member. No send window applies, so the caller must
   /// bound the queued bytes itself. Returns the size of the frame. A message with records needs the
   /// `longest_ttl` that its receiver accepts.
-  std::size_t send(LinkId link, const Message& message, Ms longest_ttl = Ms::max());
+  std::size_t send(LinkId link, const Message& message, std::optional<Ms> longest_ttl = std::nullopt);
   /// Encodes a message for one link, without the values and TTLs that its peer would misread or reject.
   [[nodiscard]] Frame encode_for(const Link& link, const Message& whole);
   /// Encodes a message into a frame that can be sent on several links. If it has values with attributes,
   /// every peer must understand them.
   [[nodiscard]] Frame encode_once(const Message& message);
-
-  /// Returns true if a peer was sent a value's TTL cut to its own since the last call.
-  [[nodiscard]] bool take_cut_value() { return std::exchange(has_cut_value_, false); }
 
   /// Returns true if the send window has space. Otherwise marks the link as blocked, to be resumed later.
   [[nodiscard]] bool can_send(Link& link, Priority priority);
@@ -106,11 +103,8 @@ class Outbox {
   void log_words(Now now, Severity severity, Topic topic, std::string_view subject,
                  const EscapedLogText& words);
   [[nodiscard]] static std::string subject_of(const Link& link);
-  [[nodiscard]] std::optional<Message> cut_to(Ms longest_ttl, const Message& message);
 
   EngineStats& stats_;
-  const Ms longest_ttl_;
-  bool has_cut_value_ = false;
   std::deque<Output> outputs_;
   std::vector<Output> for_followers_;
   LogRateLimiter log_book_;

@@ -44,7 +44,7 @@ class PeerProgress {
   void on_streamed(const Stamps& streamed) { streamed_ = streamed; }
   void set_quarantined(bool is_quarantined) { is_quarantined_ = is_quarantined; }
   /// The peer needs no write up to `time`, so it counts as having them all.
-  void on_expired_up_to(WallMs time) { watermarks_.set_floor(Hlc::at(time)); }
+  void on_expired_up_to(Hlc time) { watermarks_.set_floor(time); }
   void forget_before(WallMs horizon) {
     std::erase_if(gc_horizons_, [&](const auto& row) { return row.second.ms() < horizon; });
     watermarks_.forget_before(horizon);

@@ -24,7 +24,7 @@ class KeptKeyLossWarning : Component {
   void on_origins_dropped(Now now) {
     note(
         now,
-        "so many members have started within max_ttl that this member dropped the values of the oldest, kept "
+        "so many members have started within 49 days that this member dropped the values of the oldest, kept "
         "ones too; let short-lived processes be followers");
   }
 

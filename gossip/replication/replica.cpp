@@ -43,7 +43,7 @@ const Stamps& Replica::gc_horizons_above(const Link& link) {
   return *peer.above;
 }
 
-/// Is as recent as the last result of gc_horizons(), or more recent.
+/// The caller must have called gc_horizons(), which notices whether the cache is outdated.
 const Stamps& Replica::kept_horizons() {
   if (kept_horizons_revision_ != gc_horizons_revision_) kept_horizons_ = store_.kept_horizons();
   kept_horizons_revision_ = gc_horizons_revision_;
@@ -52,7 +52,8 @@ const Stamps& Replica::kept_horizons() {
 
 Hlc Replica::announced_part(Origin origin, Hlc horizon) {
   const Hlc watermark = watermarks_.of(origin);
-  if (horizon <= watermark || origin == store_.self() || origin == Origin::others) return horizon;
+  if (horizon <= watermark || origin == store_.self() || origin >= Origin::all) return horizon;
+  if (horizon <= std::max(watermarks_.of(origin_behind(origin)), watermarks_.of(Origin::all))) return horizon;
   const Stamps& kept = kept_horizons();
   return std::min(
       horizon, std::max({watermark, crdt::find_stamp(kept, origin), crdt::find_stamp(kept, Origin::others)}));
@@ -64,10 +65,15 @@ Stamps Replica::announced(const Link& link, Stamps horizons) {
   std::ignore = gc_horizons();  // Notices whether the kept horizons are outdated.
   const StampsByOrigin& theirs = link.progress.watermarks();
   Hlc beaten;
+  Stamps aliases;
   for (auto& [origin, horizon] : horizons) {
     const Hlc whole = std::exchange(horizon, announced_part(origin, horizon));
-    if (whole > std::max(horizon, theirs.find(origin))) beaten = std::max(beaten, store_.beaten_by(origin));
+    if (whole <= std::max(horizon, theirs.find(origin))) continue;
+    const Hlc abandoned = crdt::find_stamp(abandoned_, origin);
+    if (abandoned > horizon) aliases.emplace_back(alias_of(origin), abandoned);
+    if (whole > abandoned) beaten = std::max(beaten, store_.beaten_by(origin));
   }
+  for (const auto& [alias, horizon] : aliases) learn_stamp(horizons, alias, horizon);
   std::erase_if(horizons, [](const auto& row) { return row.second.is_zero(); });
   if (beaten.is_zero()) return horizons;
   // This node's watermarks cover the beaten writes, but it can send neither those nor the writes that beat them.
@@ -85,6 +91,37 @@ Stamps Replica::announced_above(const Link& link) {
   return above;
 }
 
+crdt::UnsafeVersions Replica::unconfirmable_to(const Link& link) {
+  const Hlc unsafe = unsafe_up_to(announced_above(link));
+  return {unsafe, unsafe.is_zero() ? unsafe : std::min(unsafe, unsafe_up_to(kept_horizons()))};
+}
+
+/// A writer that dies during a catch-up leaves writes above its last watermark. If this node has forgotten some, it
+/// can neither pass them on nor have them covered, and its peers would go on serving the values that they ended.
+void Replica::abandon_hidden_horizons(Now now, const FailureDetector& peers) {
+  Stamps abandoned;
+  for (const auto& [origin, horizon] : gc_horizons()) {
+    if (horizon == announced_part(origin, horizon)) continue;
+    const bool may_be_covered =
+        !peers.is_stalled(now, origin) || links_.any_established([&](const Link& link) {
+          return link.peer().origin == origin || link.progress.watermarks().find(origin) >= horizon ||
+                 crdt::find_stamp(link.progress.gc_horizons(), origin) >= horizon;
+        });
+    const Hlc up_to = may_be_covered ? crdt::find_stamp(abandoned_, origin) : horizon;
+    if (!up_to.is_zero()) abandoned.emplace_back(origin, up_to);
+  }
+  abandoned_ = std::move(abandoned);
+}
+
+bool Replica::cover_aliases(Now now, const Stamps& gc_horizons) {
+  const std::uint64_t revision = watermarks_.revision();
+  for (const auto& [alias, horizon] : gc_horizons) {
+    if (horizon <= watermarks_.of(origin_behind(alias)))
+      watermarks_.advance(alias, horizon, now.steady, /*quiet=*/timing::member_lifetime);
+  }
+  return watermarks_.revision() != revision;
+}
+
 Stamps Replica::take_unsent_gc_horizons(const Link& link) {
   const Stamps& all = gc_horizons();
   Stamps unsent = std::exchange(peers_[link].unsent, Stamps{}).value_or(all);
@@ -100,9 +137,10 @@ Stamps Replica::take_unsent_gc_horizons(const Link& link) {
 }
 
 void Replica::note_expired_at(Now now, Link& link) {
-  const Ms shorter_by = store_.options().longest_ttl() - link.peer().max_ttls().longest();
-  if (shorter_by > Ms{0})
-    link.progress.on_expired_up_to(store_.clock().now(now.wall) - store_.options().retention() + shorter_by);
+  const std::optional<Ms> longest = link.peer().longest_ttl();
+  link.progress.on_expired_up_to(
+      longest ? Hlc::at(store_.clock().now(now.wall) - *longest - 2 * store_.options().max_drift)
+              : link.progress.watermarks().find(Origin::all));
 }
 
 void Replica::on_gossip_round(Now now, const FailureDetector& peers) {
@@ -113,6 +151,7 @@ void Replica::on_gossip_round(Now now, const FailureDetector& peers) {
     if (peers_[link].above) std::erase_if(*peers_[link].above, has_expired);
     if (link.is_established()) note_expired_at(now, link);
   }
+  abandon_hidden_horizons(now, peers);
   std::erase_if(recent_writers_, [&](Origin origin) {
     return peers.is_stalled(now, origin) && store_.orphan_summary(origin, watermarks_.of(origin)).empty();
   });

@@ -31,9 +31,13 @@ class Replica : Component {
   /// Returns these GC horizons as the peer learns them: each only up to this node's watermark, or up to the kept
   /// horizon if that is higher. A resync adopts horizons as watermarks, and must not cover a logout that this node
   /// never saw. If that hides forgotten writes from the peer, the result covers the writes that those have beaten.
+  /// Once nobody is left to raise the watermark, it has the whole horizon under the origin's alias instead.
   [[nodiscard]] Stamps announced(const Link& link, Stamps horizons);
   /// Returns the announced GC horizons that are above the peer's watermarks.
   [[nodiscard]] Stamps announced_above(const Link& link);
+  /// Returns the versions that a resync must not confirm to the peer, because this node may have missed their
+  /// overwrites. Overwrites that the peer has had cannot matter, such as those that this node is receiving from it.
+  [[nodiscard]] crdt::UnsafeVersions unconfirmable_to(const Link& link);
   /// Returns the announced GC horizons that may have risen since the last call for this link. The first call
   /// returns all.
   [[nodiscard]] Stamps take_unsent_gc_horizons(const Link& link);
@@ -42,8 +46,8 @@ class Replica : Component {
   /// Drops expired GC horizons. Also removes an origin from recent_writers() if its watermark has stopped
   /// advancing and the store has none of its writes above that watermark.
   void on_gossip_round(Now now, const FailureDetector& peers);
-  /// A peer with a shorter retention has dropped its watermarks of origins that ended long ago. Without this
-  /// call, it would seem to lack their writes, and their GC horizons would stop the stream.
+  /// A peer may have merged its watermarks of origins that ended long ago, or with release 0.9, dropped them. Without
+  /// this call, it would seem to lack their writes, and their GC horizons would stop the stream.
   void note_expired_at(Now now, Link& link);
   /// Called during a resync with the GC horizons that this node will adopt at its end. Incoming records are
   /// checked against those horizons from now on.
@@ -64,8 +68,11 @@ class Replica : Component {
   /// This node may have missed a write that is now forgotten, so its values up to that stamp may be stale.
   /// Its own origin is skipped, since it has all its own writes even if its watermark lags by a round.
   [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons) const {
-    return gossip::unsafe_up_to(gc_horizons, watermarks_.all(), store_.self());
+    const Hlc unsafe = gossip::unsafe_up_to(gc_horizons, watermarks_.all(), store_.self());
+    return unsafe > watermarks_.of(Origin::all) ? unsafe : Hlc{};
   }
+  /// Gives each alias in `gc_horizons` a watermark, if that of its origin is high enough. Returns true if one rose.
+  [[nodiscard]] bool cover_aliases(Now now, const Stamps& gc_horizons);
 
   [[nodiscard]] std::string_view check() const {
     if (store_.gc_horizons_revision() != gc_horizons_revision_) return {};
@@ -174,6 +181,7 @@ class Replica : Component {
   };
 
   void raise_gc_horizon(Origin origin, Hlc to);
+  void abandon_hidden_horizons(Now now, const FailureDetector& peers);
   [[nodiscard]] const Stamps& kept_horizons();
   [[nodiscard]] Hlc announced_part(Origin origin, Hlc horizon);
   [[nodiscard]] crdt::ApplyRules doubts_for(Hlc unsafe, const auto& senders_watermarks);
@@ -192,6 +200,7 @@ class Replica : Component {
   PerLink<PeerHorizons> peers_{links_};
   std::set<Origin> recent_writers_;
   Stamps expected_gc_horizons_, expected_kept_horizons_;
+  Stamps abandoned_;  // The hidden GC horizons that are announced under their origins' aliases.
   Stamps late_writes_;
   std::uint64_t values_stubbed_ = 0;
   SteadyMs store_updated_at_{};  // When the store was last given the watermarks.

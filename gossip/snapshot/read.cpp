@@ -3,6 +3,7 @@
 #include <array>
 #include <limits>
 #include <memory>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -31,33 +32,36 @@ Stamps take_stamps(FileBlockReader& in, Hlc closed) {
   return stamps;
 }
 
-void check_settings(FileBlockReader& in, std::string_view cluster, const crdt::StoreOptions& options) {
+/// Returns true if the snapshot is of a node of a cluster.
+bool check_settings(FileBlockReader& in, std::string_view cluster, const crdt::StoreOptions& options,
+                    const RestartOptions& restart) {
   const std::string_view saved_cluster = take_name(in);
   if (saved_cluster != cluster)
     reject_snapshot("it is of another cluster: ", Quoted{saved_cluster}, " there, ", Quoted{cluster},
                     " here");
-  if ((in.take<std::uint8_t>() != 0) != options.replicated) {
+  // No peer can confirm the values of a local cache.
+  const bool was_replicated = in.take<std::uint8_t>() != 0;
+  if (was_replicated ? !options.replicated : options.replicated && !restart.takes_local) {
     reject_snapshot(options.replicated
                         ? EscapedLogText{"it is of a local cache, and this cache is a node of a cluster"}
                         : EscapedLogText{"it is of a node of a cluster, and this cache is local"});
   }
-  const Ms max_ttl{in.take<std::uint32_t>()};
+  if (in.version() < 3) std::ignore = in.take<std::uint32_t>();  // The node's `max_ttl`.
   const Ms max_drift{in.take<std::uint32_t>()};
-  if (max_ttl > options.longest_ttl())
-    reject_snapshot("it has another max_ttl: ", max_ttl, " there, ", options.longest_ttl(), " here");
   // Nodes with another max_drift refuse to link, so the saved node has missed the writes of today's cluster.
-  if (options.replicated && max_drift != options.max_drift)
+  if (was_replicated && max_drift != options.max_drift)
     reject_snapshot("it has another max_drift: ", max_drift, " there, ", options.max_drift, " here");
+  return was_replicated;
 }
 
 /// Kept values outlast the default `snapshot_max_age`, for as long as a logout beats the saves that it has missed.
-void check_age(Ms age, const RestartOptions& restart, Ms max_ttl, bool keeps_any) {
-  const bool spares_kept =
-      keeps_any && restart.max_age == RestartOptions{}.max_age && !restart.serves_unconfirmed;
-  const Ms limit = std::max(restart.max_age, spares_kept ? max_ttl / 16 : Ms{0});
-  if (age <= limit) return;
+void check_age(const Restored& restored, const RestartOptions& restart, Ms reach, bool keeps_any) {
+  const bool may_miss_logouts = restart.serves_unconfirmed && !restored.state.awaited.empty();
+  const bool spares_kept = keeps_any && restart.max_age == RestartOptions{}.max_age && !may_miss_logouts;
+  const Ms limit = std::max(restart.max_age, spares_kept ? reach / 16 : Ms{0});
+  if (restored.age <= limit) return;
   reject_snapshot(
-      "it is too old: it was written ", age, " ago, and snapshot_max_age is ", restart.max_age,
+      "it is too old: it was written ", restored.age, " ago, and snapshot_max_age is ", restart.max_age,
       limit == restart.max_age ? EscapedLogText{} : EscapedLogText{" (", limit, " for kept_keys)"});
 }
 
@@ -79,10 +83,12 @@ SavedState take_state(FileBlockReader& in) {
     const auto doubts = in.take<std::uint8_t>();
     state.continues_downtime = (doubts & 1) != 0;
     state.has_outrun_peer = state.has_outrun_peer || (doubts & 2) != 0;
+    state.knew_old_node = (doubts & 4) != 0;
   } else {
     state.doubted_up_to = state.was_confirmed ? Hlc{} : state.closed;
     state.last_down_since = state.down_since;
   }
+  if (in.version() < 3) state.knew_old_node = true;
   state.awaited = take_origins(in);
   in.require(std::ranges::is_sorted(state.awaited), "the origins are not sorted");
   state.included = take_origins(in);
@@ -174,9 +180,9 @@ SavedRecord take_record(FileBlockReader& in, const crdt::EngineStore& store, Hlc
   to.meta.stamp.hlc = Hlc{in.take<std::uint64_t>()};
   to.meta.as_of = (flags & flag::is_backdated) != 0 ? Hlc{in.take<std::uint64_t>()} : to.meta.stamp.hlc;
   to.meta.ttl_ms = in.take<std::uint32_t>();
+  if (in.version() < 3) to.meta.ttl_ms = std::min(to.meta.ttl_ms, crdt::encode_ttl(crdt::exact_ttl_max));
   in.require(flags <= flag::all && !(to.has_value && to.meta.deleted), "a record has unknown flags");
-  in.require(to.meta.as_of <= to.meta.stamp.hlc && to.meta.stamp.hlc <= closed &&
-                 Ms{to.meta.ttl_ms} <= store.options().longest_ttl(),
+  in.require(to.meta.as_of <= to.meta.stamp.hlc && to.meta.stamp.hlc <= closed,
              "a record has impossible times");
   if (!to.has_value) {
     to.meta.hash = crdt::KeyHash{in.take<std::uint64_t>()};
@@ -206,7 +212,7 @@ void correct_gc_horizon(Stamps& gc_horizons, const crdt::Meta& stub) {
 }
 
 void restore_block(FileBlockReader& in, crdt::EngineStore& store, RestoreSelection& selection,
-                   SavedHorizons& horizons, Hlc closed, WallMs now) {
+                   SavedHorizons& horizons, Hlc closed, bool was_replicated, WallMs now) {
   std::array<SavedRecord, restored_together> records;
   std::array<crdt::KeyHash, restored_together> hashes;
   while (in.has_more()) {
@@ -218,6 +224,9 @@ void restore_block(FileBlockReader& in, crdt::EngineStore& store, RestoreSelecti
         correct_gc_horizon(horizons.gc, incoming.meta);
         continue;
       }
+      // A local cache does not restamp its far entries while it runs.
+      if (!was_replicated && incoming.meta.stamp.hlc.ms() + store.options().cap().span() / 2 < now)
+        incoming.meta.stamp = {store.clock().tick(now), store.self()};
       // A skipped value leaves a stub, because the watermarks claim that this node knows its version.
       if (incoming.has_value &&
           (incoming.meta.expires() <= now || !selection.takes(incoming.key, record.use.age))) {
@@ -240,12 +249,12 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const R
                      WallMs now, const Source& source) {
   FileBlockReader in{source};
   in.require(in.next_block(), "the header is missing");
-  check_settings(in, cluster, store.options());
+  const bool was_replicated = check_settings(in, cluster, store.options(), restart);
   const Ms age = now - take_time(in);
   Restored restored{.state = take_state(in), .age = std::max(age, Ms{0})};
   const Hlc closed = restored.state.closed;
   const crdt::StoreOptions& options = store.options();
-  check_age(age, restart, options.max_ttl, store.keeps_any() || options.key_rules.keeps_sessions);
+  check_age(restored, restart, options.cap().reach(), store.keeps_any() || options.key_rules.keeps_sessions);
   restored.is_late = age > restart.max_age;
   // That peer would resync, and drop all the values that a late snapshot skips.
   if (restored.is_late && restored.state.has_outrun_peer)
@@ -267,9 +276,9 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, const R
     store.keep_unacknowledged(std::make_shared<Stamps>());
     if (selection.takes_all()) store.allow_restored_excess();
   }
-  while (in.next_block()) restore_block(in, store, selection, horizons, closed, now);
+  while (in.next_block()) restore_block(in, store, selection, horizons, closed, was_replicated, now);
   // Without a list, only the records tell whether the snapshot has kept values.
-  check_age(age, restart, options.max_ttl, store.keeps_any());
+  check_age(restored, restart, options.cap().reach(), store.keeps_any());
   // The neighbours may take that long to return with their own snapshots.
   store.end_restore(selection.recent_age(), now + restart.max_age);
   if (!horizons.gc.empty()) store.adopt_gc_horizons(horizons.gc, horizons.kept.value_or(horizons.gc));

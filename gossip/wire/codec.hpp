@@ -31,9 +31,10 @@ struct Skipped {
   std::uint16_t kind;
 };
 struct DecodeRules {
-  Ms max_ttl{};
   std::uint64_t hash_seed = 0;  ///< The decoder hashes each received key with this, and trusts no sent hash.
   bool takes_marks = false;  ///< The sender has this node's lists of keys, so `Meta::is_ordinary` is decoded.
+  /// Higher codes are lowered to this one, since in release 0.9 all codes count milliseconds.
+  std::uint32_t ttl_code_max = crdt::no_expiry_code;
 };
 struct Decoded : std::variant<Received, Rejected, Skipped> {
   using variant::variant;
@@ -41,7 +42,7 @@ struct Decoded : std::variant<Received, Rejected, Skipped> {
 };
 /// Decodes an untrusted payload, which must be aligned to 8 bytes and outlive the views in the result.
 /// Returns Rejected, and never throws, if the bytes are malformed or exceed a bound of limits.hpp, or if a
-/// record has an `as_of` after its stamp or a TTL above `max_ttl`.
+/// record has an `as_of` after its stamp.
 [[nodiscard]] Decoded decode(std::span<const std::byte> payload, const DecodeRules& rules);
 
 /// Returns true if the payload is a message of a kind that can carry values. Does not validate its fields.

@@ -12,7 +12,7 @@ namespace geolru::gossip {
 namespace {
 
 crdt::EntryPlan plan_of(const crdt::Operation& operation) {
-  return {operation.entry, Ms::zero(), operation.ttl, limits::ttl_max};
+  return {operation.entry, Ms::zero(), operation.ttl};
 }
 
 std::vector<crdt::Incoming> single_record(schema::Records::Reader from, const DecodeRules& rules) {
@@ -43,7 +43,8 @@ void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   to.setKeepsExpiry(operation.keeps_expiry);
   to.setIsSave(operation.is_save);
   to.setConfirms(from.confirms);
-  to.setTtlMs(static_cast<std::uint32_t>(plan.ttl().count()));
+  to.setTtlMs(crdt::encode_ttl(plan.ttl()));
+  to.setMaxTtlMs(crdt::encode_ttl(operation.max_ttl.value_or(Ms{0})));
   to.setSeen(operation.seen);
   to.setAmount(operation.amount);
   to.setDeadline(static_cast<std::uint64_t>(from.deadline.time_since_epoch().count()));
@@ -71,7 +72,8 @@ ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const Deco
                       .is_save = from.getIsSave()};
   const std::string_view attributes = decoding::chars(from.getAttributes());
   decoding::require(crdt::are_valid_attributes(attributes, operation.value.size()), "invalid attributes");
-  const Ms ttl{from.getTtlMs()};
+  const Ms ttl = crdt::decode_ttl(std::min(from.getTtlMs(), rules.ttl_code_max));
+  if (from.getMaxTtlMs() != 0) operation.max_ttl = crdt::decode_ttl(from.getMaxTtlMs());
   operation.entry = crdt::options_of(crdt::Attributes{attributes}, ttl);
   operation.ttl = ttl - operation.entry.stale_for;
   decoding::require(operation.ttl > Ms::zero(), "an atomic call without a TTL");

@@ -254,7 +254,7 @@ KeyList decode_one(schema::KeyList::Reader from, Reading& reading) {
     const std::string_view key = chars(listed.getKey());
     require(key.size() <= limits::key_bytes_max, "a key too long");
     to.entries.push_back(
-        {std::string{key}, Ms{listed.getTtlMs()}, listed.getValueBytes(), listed.getIsHash()});
+        {std::string{key}, crdt::decode_ttl(listed.getTtlMs()), listed.getValueBytes(), listed.getIsHash()});
   }
   return to;
 }

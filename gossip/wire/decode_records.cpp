@@ -60,8 +60,7 @@ void read_times(schema::Records::Reader from, capnp::List<std::uint64_t>::Reader
   for (unsigned i = 0; i < to.size(); ++i) {
     crdt::Meta& meta = to[i].meta;
     meta.stamp.hlc = meta.as_of = Hlc{stamps[i]};
-    meta.ttl_ms = ttls.take();
-    require(Ms{meta.ttl_ms} <= rules.max_ttl, "a TTL above the cluster's");
+    meta.ttl_ms = std::min(ttls.take(), rules.ttl_code_max);
   }
   const auto indexes = from.getAsOfIndexes();
   const auto as_ofs = from.getAsOfs();

@@ -484,7 +484,7 @@ Frame encode_one(const KeyList& page) {
     for (unsigned i = 0; i < list.size(); ++i) {
       const crdt::Listed& from = page.entries[i];
       list[i].setKey(text(from.key).asBytes());
-      list[i].setTtlMs(to_u32(from.ttl));
+      list[i].setTtlMs(crdt::encode_ttl(from.ttl));
       list[i].setValueBytes(static_cast<std::uint32_t>(from.value_bytes));
       list[i].setIsHash(from.is_hash);
     }

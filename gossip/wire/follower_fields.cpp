@@ -23,9 +23,9 @@ crdt::Meta read_stub(schema::FollowerUpdate::Stub::Reader from, const DecodeRule
   const crdt::Meta to{crdt::KeyHash{from.getHash()},
                       {Hlc{from.getStamp()}, Origin{from.getOrigin()}},
                       Hlc{from.getAsOf()},
-                      from.getTtlMs(),
+                      std::min(from.getTtlMs(), rules.ttl_code_max),
                       from.getDeleted()};
-  decoding::require(to.as_of <= to.stamp.hlc && Ms{to.ttl_ms} <= rules.max_ttl, "a stub that makes no sense");
+  decoding::require(to.as_of <= to.stamp.hlc, "a stub that makes no sense");
   return to;
 }
 

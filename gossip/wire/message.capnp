@@ -51,7 +51,7 @@ struct Hello {
 
   version @0 :UInt32;   # The highest protocol version that the sender speaks.
   cluster @1 :Text;
-  maxTtlMs @2 :UInt32;
+  maxTtlMs @2 :UInt32;  # The sender's max_ttl, or 24 hours. A node of version 13 needs the same value.
   maxDriftMs @3 :UInt32;
   origin @4 :UInt64;    # Never 0.
   region @5 :Text;
@@ -70,7 +70,7 @@ struct Hello {
   follows @18 :Bool;    # The sender is a follower.
   serves @19 :Bool;     # The sender takes followers.
   zone @20 :Text;       # Empty if the sender has none.
-  otherMaxTtlMs @21 :UInt32;  # Another maxTtlMs that the sender links with, or 0.
+  otherMaxTtlMs @21 :UInt32;  # A sender of version 13 accepts TTLs up to this or maxTtlMs.
   keyRules @22 :UInt64;  # A hash of the sender's lists of keys, or 0.
   isSecond @23 :Bool;   # With `follows`: this is the sender's second link.
 }
@@ -96,7 +96,7 @@ struct Member {
   neverWrote @10 :Bool;  # With `left`: this is the member's goodbye, and no write has its origin.
   serves @11 :Bool;      # The member takes followers.
   zone @12 :Text;        # Empty if the member has none.
-  version @13 :UInt16;   # The member's highest protocol version, or 0 if it is unknown.
+  version @13 :UInt16;   # The highest version that the member and its followers speak, or 0 if it is unknown.
 }
 
 struct Members {
@@ -189,7 +189,7 @@ struct Records {
   # 8: a stub of a value that the sender holds and the receiver may hold;
   # 16: has a value with attributes, which crdt/attributes.hpp encodes.
 
-  ttlsMs @4 :List(UInt32);         # Constant. A TTL counts from the record's as-of time.
+  ttlsMs @4 :List(UInt32);         # Constant. A TTL counts from the record's as-of time; see crdt/lifetime.hpp.
   origins @5 :List(UInt64);        # The distinct origins of the records, ascending. Never 0.
   originIndexes @6 :List(UInt16);  # Indexes into `origins`. Empty if there is only one origin.
   asOfIndexes @7 :List(UInt16);    # Ascending indexes of records whose as-of time is not their stamp.
@@ -480,6 +480,7 @@ struct DecideRequest {
   offset @19 :UInt32;
 
   isSave @20 :Bool;  # The erase of a session is no logout.
+  maxTtlMs @21 :UInt32;  # The caller's max_ttl, encoded like ttlMs; 0: that of the receiver.
 }
 
 struct DecideAnswer {

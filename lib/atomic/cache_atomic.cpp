@@ -41,7 +41,8 @@ Touch prepare_touch(Core& core, std::string_view key, crdt::Ms ttl, const TouchO
   return {.operation = {.key = key,
                         .action = Action::expire,
                         .ttl = ttl,
-                        .renewal = options.renews ? crdt::Renewal::half : crdt::Renewal::none},
+                        .renewal = options.renews ? crdt::Renewal::half : crdt::Renewal::none,
+                        .max_ttl = core.store.options().max_ttl},
           .slack = std::chrono::floor<crdt::Ms>(options.slack * ttl)};
 }
 
@@ -100,7 +101,8 @@ gossip::CallRequest swap_request(Core& core, std::string_view key, const std::op
   if (change.expires) {
     const crdt::WallMs at{
         std::max(std::chrono::floor<crdt::Ms>(change.expires->time_since_epoch()), crdt::Ms{1})};
-    request.operation.expires = std::min(at, core.port.wall() + core.store.options().max_ttl - crdt::Ms{1});
+    const crdt::Ms longest = std::min(core.store.options().cap().longest(), crdt::coarse_ttl_max);
+    request.operation.expires = std::min(at, core.port.wall() + longest - crdt::Ms{1});
   }
   if (change.turn != 0) request.id = gossip::CallId{change.turn};
   if (entry != nullptr && !core.store.may_have_forgotten_erase_of(*entry))

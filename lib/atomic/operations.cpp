@@ -121,11 +121,10 @@ CountOperation::CountOperation(Core& core, std::string_view name, std::int64_t a
                                const AtomicOptions& options)
     : core_{core} {
   const crdt::StoreOptions& rules = core.store.options();
-  if (window <= crdt::Ms::zero() || window > rules.max_ttl) {
+  if (window <= crdt::Ms::zero() || window > rules.cap().reach()) {
     throw std::invalid_argument{
-        std::format("geolru: the window of a count is {} ms; make it positive and at most Options::max_ttl, "
-                    "which is {} ms",
-                    window.count(), rules.max_ttl.count())};
+        std::format("geolru: the window of a count is {} ms; make it positive and at most {}", window.count(),
+                    describe_reach(rules.cap()))};
   }
   const crdt::Ms now = core.store.clock().now(core.port.wall()).time_since_epoch();
   const std::string window_name = std::to_string(window.count()) + ':' + std::to_string(now / window) + ':';
@@ -147,7 +146,7 @@ CountOperation::CountOperation(Core& core, std::string_view name, std::int64_t a
   gossip::CallRequest request = core.prepare(
       {.key = key, .action = amount == 0 ? Action::keep : Action::increment, .amount = amount}, options);
   // A node whose clock is behind still reads the cell for up to max_drift after the window.
-  request.operation.ttl = std::min(window - now % window + rules.max_drift, rules.max_ttl);
+  request.operation.ttl = std::min(window - now % window + rules.max_drift, rules.cap().reach());
   request.operation.keeps_expiry = true;
   request.operation.entry = {};
   request.operation.entry.tags.add(core.store.tag(name));

@@ -1,5 +1,6 @@
 #include "lib/config/ranges.hpp"
 
+#include <algorithm>
 #include <format>
 #include <stdexcept>
 #include <utility>
@@ -41,16 +42,17 @@ void check_not_url(const char* member, std::string_view address) {
 }
 
 void check_entry_defaults(const Options& options) {
+  const crdt::TtlCap cap{options.max_ttl};
   if (options.refresh_after) check_duration("refresh_after", *options.refresh_after, limits::ttl_max);
-  if (options.stale_if_error < Ms::zero() || options.stale_if_error >= options.max_ttl) {
+  if (options.stale_if_error < Ms::zero() || options.stale_if_error >= cap.reach()) {
     refuse("Options::stale_if_error is " + in_ms(options.stale_if_error) +
-           "; set it to 0 or more, and below Options::max_ttl, which is " + in_ms(options.max_ttl));
+           "; set it to 0 or more, and below " + describe_reach(cap));
   }
   if (options.empty_ttl < Ms::zero())
     refuse("Options::empty_ttl is " + in_ms(options.empty_ttl) + "; set it to 0 or more");
-  if (options.source_lag < Ms::zero() || options.source_lag > options.max_ttl) {
-    refuse("Options::source_lag is " + in_ms(options.source_lag) +
-           "; set it to 0 or more, and at most Options::max_ttl, which is " + in_ms(options.max_ttl));
+  if (options.source_lag < Ms::zero() || options.source_lag > cap.reach()) {
+    refuse("Options::source_lag is " + in_ms(options.source_lag) + "; set it to 0 or more, and at most " +
+           describe_reach(cap));
   }
   if (!is_share(options.verify_share))
     refuse(std::format("Options::verify_share is {}; set it to a share from 0 to 1", options.verify_share));
@@ -103,9 +105,8 @@ void check_capacity(const std::string& member, std::size_t bytes, const crdt::St
 bool is_replicated(const Options& options) { return !options.listen.empty() || !options.seeds.empty(); }
 
 void check_times(const Options& options) {
-  check_duration("max_ttl", options.max_ttl, limits::ttl_max);
-  if (options.other_max_ttl != Ms::zero())
-    check_duration("other_max_ttl", options.other_max_ttl, limits::ttl_max, ", or to 0 for none");
+  const bool is_capped = options.max_ttl != no_expiry;
+  if (is_capped) check_duration("max_ttl", options.max_ttl, limits::ttl_max, ", or leave it unset");
   check_entry_defaults(options);
   if (options.clock && is_replicated(options)) {
     refuse(
@@ -113,11 +114,11 @@ void check_times(const Options& options) {
         "Options::listen and Options::seeds");
   }
   if (options.ttl) {
-    if (*options.ttl > options.max_ttl) {
+    if (is_capped && *options.ttl > options.max_ttl) {
       refuse("Options::ttl, " + in_ms(*options.ttl) + ", is above Options::max_ttl, " +
-             in_ms(options.max_ttl) + "; lower it, or raise max_ttl on every node of the cluster");
+             in_ms(options.max_ttl) + "; lower it, or raise or remove max_ttl");
     }
-    check_duration("ttl", *options.ttl, options.max_ttl);
+    check_duration("ttl", std::min(*options.ttl, no_expiry), options.max_ttl);
   }
   check_duration("connect_timeout", options.connect_timeout, limits::ttl_max);
   check_duration("gossip_interval", options.gossip_interval, limits::ttl_max);
@@ -128,7 +129,7 @@ void check_times(const Options& options) {
   if (options.loader && is_replicated(options) && options.max_ttl <= options.max_drift) {
     refuse("Options::max_ttl, " + in_ms(options.max_ttl) + ", is not above Options::max_drift, " +
            in_ms(options.max_drift) +
-           ", so nothing that Options::loader returns could be kept; raise max_ttl, or lower max_drift, on "
+           ", so nothing that Options::loader returns could be kept; raise max_ttl, or lower max_drift on "
            "every node of the cluster");
   }
 }

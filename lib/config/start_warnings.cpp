@@ -83,6 +83,8 @@ std::vector<std::string> start_warnings(const Options& options, std::uint64_t ca
                     "the kernel may kill the process; lower the capacity or raise the limit",
                     capacity, (needed + bytes_per_mib - 1) / bytes_per_mib, *memory_limit / bytes_per_mib));
   }
+  if (options.other_max_ttl != std::chrono::milliseconds::zero())
+    lines.emplace_back("other_max_ttl has no effect, because nodes need not agree on max_ttl; remove it");
   if (!options.zone.empty() && options.copies == 1 && !options.follow) {
     lines.emplace_back(
         "zone is set, but copies is 1, so a full region loses the keys of a zone that fails; "

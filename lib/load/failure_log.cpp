@@ -35,12 +35,12 @@ void FailureLog::note_source_ahead(crdt::Ms lead) {
 
 void FailureLog::note_ttl_cut(crdt::Ms ttl, crdt::Ms max_ttl) {
   if (has_cut_ttl_ || has_cut_ttl_.exchange(true) || next_line_at_.load() == crdt::WallMs::max()) return;
-  const gossip::EscapedLogText line{
-      ttl > crdt::limits::ttl_max ? gossip::EscapedLogText{"a TTL of over 49 days"}
-                                  : gossip::EscapedLogText{"a TTL of ", ttl},
-      " is cut to max_ttl, which is ", max_ttl,
-      " (see ttls_cut; logged once). To keep entries longer, raise max_ttl; in a running cluster, deploy the "
-      "new value as other_max_ttl first, and then swap the two options"};
+  const gossip::EscapedLogText line{ttl > crdt::limits::ttl_max
+                                        ? gossip::EscapedLogText{"a TTL of over 49 days"}
+                                        : gossip::EscapedLogText{"a TTL of ", ttl},
+                                    " is cut to max_ttl, which is ", max_ttl,
+                                    " (see ttls_cut; logged once). To keep entries longer, raise or remove "
+                                    "max_ttl, and upgrade any node of 0.9"};
   port_.log({gossip::Severity::warning, line.text()});
 }
 

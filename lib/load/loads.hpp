@@ -23,7 +23,7 @@ class Loads {
       : policy_{policy},
         is_closed_{is_closed},
         wait_max_{options.load_wait},
-        always_claims_{options.serve_followers || options.copies > 1},
+        serves_followers_{options.serve_followers},
         flights_{store, port},
         refreshes_{store, port},
         verifications_{store, port},
@@ -84,8 +84,7 @@ class Loads {
   const EntryPolicy& policy_;
   const std::atomic<bool>& is_closed_;
   const crdt::Ms wait_max_;  // `Options::load_wait`.
-  // Loads need a lease even while this node owns every key, because followers or other owners may load too.
-  const bool always_claims_;
+  const bool serves_followers_;
   Flights flights_;
   Refreshes refreshes_;
   Verifications verifications_;

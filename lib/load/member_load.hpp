@@ -21,8 +21,9 @@ class MemberLoad final : public KeyLoad {
   [[nodiscard]] bool is_judged_by_member() const override { return false; }
   void erase_key() override { core_.on_write(core_.store.erase(miss_.key, core_.port.wall())); }
 
+  /// A load needs a lease even while this node owns every key, if other owners or followers may load it too.
   [[nodiscard]] bool uses_leases() const {
-    return core_.store.divides_keys() || (loads_.always_claims_ && !core_.port.is_alone());
+    return core_.store.has_other_owners() || (loads_.serves_followers_ && !core_.port.is_alone());
   }
   void claim_lease();
   [[nodiscard]] Poll await_lease(std::optional<gossip::Claimed>& answer);

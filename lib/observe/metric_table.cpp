@@ -98,7 +98,7 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
     {"refused_stamps", "Writes and membership updates postponed for a future timestamp or too many writers."},
     {"refused_by_peers", "Writes of this node that a peer postponed, for example for a future timestamp."},
     {"records_held_back", "Writes sent late because their timestamps were too far ahead of a peer's clock."},
-    {"refused_handshakes", "Peers refused because their cluster, protocol, max_ttl or max_drift differs."},
+    {"refused_handshakes", "Peers refused because their cluster, protocol or max_drift differs."},
     {"catch_ups", "Times that this node sent a newly connected peer the writes that it had missed."},
     {"resyncs", "Times that this node compared all its keys with a peer that had been away for long."},
     {"streams_lost", "Times that a peer was too slow for live replication and had to catch up."},

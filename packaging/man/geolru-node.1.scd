@@ -21,7 +21,7 @@ commands run before it has joined. To wait, repeat *health* until it answers *ca
 
 With a worker's _URL_, it looks into a cluster as a follower, and copies nothing. The options override the URL.
 
-To join a cluster, *--cluster*, *--max-ttl*, *--max-drift* and the credentials must match those of its nodes.
+To join a cluster, *--cluster*, *--max-drift* and the credentials must match those of its nodes.
 
 Without *--listen* and *--seed* it is a local cache. Beyond the loopback it needs *--secret*, *--secret-file*,
 *GEOLRU\_SECRET* or *--tls-cert*, or else *--insecure*.

@@ -14,7 +14,7 @@ geolru-server - a node of a geo-distributed cache that Redis clients can use
 replicates the writes to all regions. It has Redis' commands for strings, hashes and keys, scripts, MULTI, WAIT and client-side caching.
 
 Conditional writes, INCR and scripts with one key are atomic within a region. Regions decide independently, so these are no
-lock for correctness. No key lives longer than *--max-ttl*. The manual in the package geolru-doc lists all differences from Redis.
+lock for correctness. The manual in the package geolru-doc lists all differences from Redis.
 
 Without *--listen* and *--seeds* the server is a local cache. It accepts clients beyond the loopback only with a password
 or with client certificates.

@@ -184,9 +184,10 @@ void report_usage(Call& call) {
 void count_in_window(Call& call) {
   const std::int64_t amount = call.integer(2);
   const Ms window{call.integer(3)};
-  if (window <= Ms::zero() || window > call.server.settings.cache.max_ttl)
-    throw CommandError{"ERR the window must be from 1 to " +
-                       std::to_string(call.server.settings.cache.max_ttl.count()) + " ms (max_ttl)"};
+  const Ms longest = std::min(call.server.settings.cache.max_ttl, exact_ttl_max);
+  if (window <= Ms::zero() || window > longest)
+    throw CommandError{"ERR the window must be from 1 to " + std::to_string(longest.count()) +
+                       " ms (max_ttl, or 49 days)"};
   AtomicOptions options = call.server.keyspace.atomic_options();
   options.has_fetched = false;
   using Counted = std::pair<std::optional<std::int64_t>, Decided>;

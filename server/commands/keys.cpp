@@ -84,9 +84,9 @@ void expire(Call& call) {
       __builtin_add_overflow(at, From == Base::now ? now.count() : 0, &at))
     throw CommandError{"ERR invalid expire time in '" + std::string{call.command.name} + "' command"};
   const std::optional<Expiry> old = call.draft().expiry();
-  // After `max_ttl` was lowered, no new TTL is later than that of a longer entry.
+  // Under a cap, no new TTL is later than that of another node's longer entry.
   const bool is_allowed = old && conditions.allow(*old, Ms{at}) &&
-                          !(conditions.is_later && old->left > call.server.settings.cache.max_ttl);
+                          !(conditions.is_later && old->left > call.server.cache.max_ttl());
   const std::optional<Ms> ends_at = From == Base::epoch ? std::optional{Ms{at}} : std::nullopt;
   const Lifetime lifetime{Lifetime::Kind::limited, std::max(Ms{at}, now) - now, ends_at};
   if (is_allowed) call.server.keyspace.set_lifetime(call.drafts, call.keys[0], lifetime);

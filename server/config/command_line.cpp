@@ -43,7 +43,7 @@ class ConfigFile {
       std::string_view cause = problem.description();
       cause = cause.substr(0, cause.find(cause.find(", saw") != std::string_view::npos ? ", saw" : "'"));
       refuse(problem.source(),
-             std::string{text::trim(cause)} + R"( (the file is TOML, such as: max_ttl = "24h"))");
+             std::string{text::trim(cause)} + R"( (the file is TOML, such as: ttl = "24h"))");
     }
   }
 

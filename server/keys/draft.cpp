@@ -13,7 +13,7 @@ Expiry ExpiryRules::expiry_of(const FetchedEntry& entry) const {
   const auto lifetime = entry.expires - entry.written;
   return {.at = std::chrono::floor<Ms>(entry.expires.time_since_epoch()),
           .left = entry.ttl,
-          .is_persistent = lifetime == max_ttl || lifetime == other_max_ttl};
+          .is_persistent = lifetime == max_ttl || lifetime == no_expiry};
 }
 
 Ms ExpiryRules::ttl_of(Lifetime lifetime) const {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include <geolru/entry.hpp>
+#include <geolru/options.hpp>
 
 #include "server/keys/fields.hpp"
 
@@ -48,13 +49,14 @@ struct Expiry {
   bool is_persistent = false;
 };
 
-/// Every entry of the cache expires, but clients rely on keys without a TTL: a rate limiter sends EXPIRE only
-/// if TTL answers -1. So an entry that was written with all of `max_ttl` or `other_max_ttl` counts as
-/// persistent, and the cache keeps a TTL that a client gives from being either.
+/// The longest TTL that the cache keeps to the millisecond, and the longest window of a count.
+inline constexpr Ms exact_ttl_max = std::chrono::days{49};
+
+/// Clients rely on keys without a TTL even under a cap: a rate limiter sends EXPIRE only if TTL answers -1. So an entry
+/// that was written with all of `max_ttl` counts as persistent, and the cache keeps a client's TTL below that.
 struct ExpiryRules {
-  Ms max_ttl{};
+  Ms max_ttl{};  ///< See Cache::max_ttl.
   Ms standard_ttl{};
-  Ms other_max_ttl{};
 
   [[nodiscard]] Expiry expiry_of(const FetchedEntry& entry) const;
   /// `lifetime` must not be `kept`.

@@ -37,9 +37,6 @@ Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Settings& settings)
     : cache_{cache},
       tracking_{tracking},
       options_{settings.cache},
-      rules_{.max_ttl = settings.cache.max_ttl,
-             .standard_ttl = settings.cache.ttl.value_or(settings.cache.max_ttl),
-             .other_max_ttl = settings.cache.other_max_ttl},
       atomic_options_{.timeout = std::max(settings.cache.fetch_timeout, decider_timeout_min),
                       .alone_if_unreachable = settings.decide_alone,
                       .renews_fully = true,
@@ -47,6 +44,11 @@ Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Settings& settings)
                       .confirm = false},
       session_slack_{settings.session_slack},
       confirms_writes_{settings.cache.confirm_writes} {}
+
+ExpiryRules Keyspace::rules() const {
+  const Ms max_ttl = cache_.max_ttl();
+  return {.max_ttl = max_ttl, .standard_ttl = std::min(options_.ttl.value_or(max_ttl), max_ttl)};
+}
 
 void Keyspace::check_keys(const DraftsByKey& drafts) {
   for (const auto& [key, draft] : drafts)
@@ -68,23 +70,22 @@ bool Keyspace::is_slight_renewal(const Draft& draft, Lifetime lifetime) const {
   // If an earlier command has changed the key, the commit writes it anyway, so skipping would save nothing.
   if (!draft.seen() || draft.change() != Draft::Change::none) return false;
   if (lifetime.kind != Lifetime::Kind::limited || lifetime.is_over()) return false;
-  const Expiry old = rules_.expiry_of(*draft.seen());
+  const Expiry old = rules().expiry_of(*draft.seen());
   if (old.is_persistent) return false;
-  const Ms now = unix_time(), ttl = rules_.ttl_of(lifetime), latest = latest_expiry(*draft.seen(), now);
+  const Ms now = unix_time(), ttl = rules().ttl_of(lifetime), latest = latest_expiry(*draft.seen(), ttl, now);
   // An absolute deadline is exact, so it is skipped only if `max_ttl` lets the write add nothing.
   if (lifetime.ends_at) return *lifetime.ends_at > latest && latest == old.at;
   const Ms added = std::min(now + ttl, latest) - old.at;
   return added >= Ms::zero() && added < session_slack_ && added * ttl_share < ttl;
 }
 
-Ms Keyspace::latest_expiry(const FetchedEntry& entry, Ms now) const {
-  // While `max_ttl` is being changed, the key's decider may use either value.
-  const Ms other = rules_.other_max_ttl == Ms::zero() ? rules_.max_ttl : rules_.other_max_ttl;
-  const auto [shortest, longest] = std::minmax(rules_.max_ttl, other);
+Ms Keyspace::latest_expiry(const FetchedEntry& entry, Ms ttl, Ms now) const {
+  const Ms reach = std::min(cache_.max_ttl(), exact_ttl_max);
+  if (ttl > reach || entry.expires - entry.written > reach) return Ms::max();
   // See `AtomicOptions::renews_fully`. An ordinary write counts from now, and any other from the entry's version.
   const bool is_ordinary = options_.listen.empty() || entry.expires - entry.written <= options_.max_drift;
   const Ms written = std::chrono::floor<Ms>(entry.written.time_since_epoch());
-  return std::max(written, is_ordinary ? now : now - shortest / 16) + longest - Ms{1};
+  return std::max(written, is_ordinary ? now : now - reach / 16) + reach - Ms{1};
 }
 
 bool Keyspace::is_row(std::string_view key) const {
@@ -115,7 +116,8 @@ void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) 
   note_write(writer, cache_.set(key, change.value, options.set), key, false, draft.is_large());
   // `set` takes only a TTL, which counts from the write's stamp. If the client gave an absolute expiry, the
   // stored expiry may therefore be about 1 ms off. The swap below corrects the expiry.
-  const std::optional<FetchedEntry> written = change.expires ? cache_.peek(key) : std::nullopt;
+  const std::optional<FetchedEntry> written =
+      change.expires && draft.lifetime().ttl <= exact_ttl_max ? cache_.peek(key) : std::nullopt;
   if (!written || written->expires == *change.expires || written->value.view() != change.value) return;
   options.alone = true;
   options.set.reach = Reach::region;
@@ -134,7 +136,8 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
   AtomicOptions options = options_of_swap(draft, change.value.size());
   options.set = options_for(database_of(key), draft.lifetime(), draft.tags());
   options.set.is_hash = draft.type() == Type::hash;
-  if (const Lifetime lifetime = draft.lifetime(); lifetime.ends_at && lifetime.ttl == rules_.ttl_of(lifetime))
+  if (const Lifetime lifetime = draft.lifetime();
+      lifetime.ends_at && lifetime.ttl == rules().ttl_of(lifetime))
     change.expires = std::chrono::system_clock::time_point{*lifetime.ends_at};
   return {change, std::move(options)};
 }
@@ -168,9 +171,9 @@ void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime
   note_token(writer, cache_.set_many(entries, options_for(writer.database, lifetime, {})));
   for (const auto& [key, value] : writer.seen.is_active() ? entries : std::span<const Entry>{}) {
     writer.seen.forget(key);
-    if (!writer.seen.remembers(rules_.ttl_of(lifetime))) continue;
+    if (!writer.seen.remembers(rules().ttl_of(lifetime))) continue;
     std::size_t bytes = 0;
-    Draft draft{std::nullopt, rules_, bytes};
+    Draft draft{std::nullopt, rules(), bytes};
     draft.replace(Type::string, std::string{value}, lifetime);
     writer.seen.note(key, draft);
   }
@@ -194,7 +197,8 @@ SetOptions Keyspace::options_for(unsigned database, Lifetime lifetime, std::vect
   options.stale_if_error = Ms::zero();  // Only loaders can use an expired value, and clients have none.
   options.stays_limited = lifetime.kind == Lifetime::Kind::limited;
   if (options.stays_limited) options.ttl = lifetime.ttl;
-  if (lifetime.kind == Lifetime::Kind::persistent) options.ttl = rules_.max_ttl;
+  if (lifetime.kind == Lifetime::Kind::persistent || (!options.ttl && !options_.ttl))
+    options.ttl = cache_.max_ttl();
   options.tags = std::move(tags);
   if (database != 0) options.tags.push_back(database_tag(database));
   return options;

@@ -25,7 +25,7 @@ class Keyspace {
  public:
   Keyspace(Cache& cache, Tracking& tracking, const Settings& settings);
 
-  [[nodiscard]] ExpiryRules rules() const { return rules_; }
+  [[nodiscard]] ExpiryRules rules() const;
 
   /// Throws CommandError if a changed key is too long. Called before any of the changes is written.
   static void check_keys(const DraftsByKey& drafts);
@@ -78,7 +78,7 @@ class Keyspace {
  private:
   [[nodiscard]] bool is_slight_renewal(const Draft& draft, Lifetime lifetime) const;
   /// Returns an upper bound of the expiry that a renewal can give the entry. Times count from the Unix epoch.
-  [[nodiscard]] Ms latest_expiry(const FetchedEntry& entry, Ms now) const;
+  [[nodiscard]] Ms latest_expiry(const FetchedEntry& entry, Ms ttl, Ms now) const;
   [[nodiscard]] AtomicOptions options_of_swap(const Draft& draft, std::size_t value_bytes) const;
   [[nodiscard]] SetOptions options_for(unsigned database, Lifetime lifetime,
                                        std::vector<std::string> tags) const;
@@ -86,7 +86,6 @@ class Keyspace {
   Cache& cache_;
   Tracking& tracking_;
   const Options& options_;
-  ExpiryRules rules_;
   AtomicOptions atomic_options_;
   Ms session_slack_;
   bool confirms_writes_;

@@ -253,8 +253,7 @@ std::optional<std::string> worker_url(const Cache& cache, const Options& options
   const auto add_time = [&](const char* name, milliseconds time, milliseconds usual = {}) {
     if (time != usual) url.append("&").append(name).append("=").append(duration_text(time));
   };
-  add_time("max_ttl", options.max_ttl);
-  add_time("other_max_ttl", options.other_max_ttl);
+  add_time("max_ttl", options.max_ttl, no_expiry);
   add_time("max_drift", options.max_drift, Options{}.max_drift);
   add_time("source_lag", options.source_lag);
   if (constexpr std::chrono::minutes ttl{10}; options.max_ttl >= ttl) add_time("ttl", ttl);

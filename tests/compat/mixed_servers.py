@@ -250,16 +250,45 @@ def _(world, release):
             expect_sessions_among_pages(50, f"in step {index}")
 
 
-@for_each_release("server: one of {} and today's link while max_ttl changes, and name their zones")
+@for_each_release("server: one of {} and today's link after a change of max_ttl, and name their zones")
 def _(world, release):
     with both_versions(world, release) as (released, today):
-        old = join(released, [], "--zone", "a", "--max-ttl", "1d", "--other-max-ttl", "2d")
+        old = join(released, [], "--zone", "a", "--max-ttl", "2d", "--other-max-ttl", "1d")
         new = join(today, [old], "--zone", "b", "--max-ttl", "2d", "--other-max-ttl", "1d")
         for writer, reader, database in ((old, new, 0), (new, old, 3)):
             write_in(writer.connect(), database)
             expect_writes(reader.connect(), database)
             zones = sorted(each["zone"] for each in reader.members())
             expect(zones == [b"a", b"b"], f"{reader.program} lists the zones {zones}")
+
+
+@for_each_release("server: TTLs are cut as before until the upgrade from {} ends, and then only by max_ttl")
+def _(world, release):
+    day = 86_400
+
+    def ttls_after_sets(writer, reader, key):
+        writer.connect().pipeline([["SET", key, 1, "EX", 90 * day], ["SET", f"{key} for ever", 1]])
+        return ttls(reader, key)
+
+    def ttls(server, key):
+        seconds, unlimited = server.connect().pipeline([["TTL", key], ["TTL", f"{key} for ever"]])
+        return round(seconds / day), unlimited
+
+    for flags, before, after in (([], 1, 90), (["--max-ttl", "14d"], 14, 14)):
+        with both_versions(world, release) as (released, today):
+            old = join(released, [], *flags)
+            new = join(today, [old], *flags)
+            for key, writer, reader in (("old", old, new), ("new", new, old), ("own", new, new)):
+                found = ttls_after_sets(writer, reader, key)
+                expect(found == (before, -1), f"beside {old.program}, the {key} keys have the TTLs {found}")
+            for command in (("INCR", "n-{}"), ("EXPIRE", "n-{}", 90 * day), ("TTL", "n-{}")):
+                replies = race([new.connect()], *command)
+            expect(all(round(each / day) == before for each, in replies), f"EXPIRE gave the TTLs {replies}")
+            old.stop()
+            last = join(today, [new], *flags)
+            eventually(lambda: ttls_after_sets(last, new, "later") == (after, -1), "the whole TTL", 30)
+            for key in ("old", "new"):
+                expect(ttls(last, key)[0] == before, f"the {key} key now has the TTLs {ttls(last, key)}")
 
 
 @for_each_release("server: one of {} and today's each hold all kept keys in a full region")

@@ -11,7 +11,9 @@ namespace {
 
 constexpr Ms attributes_ttl_max{60'000};
 
-Store store_for_attributes() { return Store{{.max_ttl = attributes_ttl_max, .shards = 1}, Origin{1}}; }
+Store store_for_attributes() {
+  return Store{{.max_ttl = attributes_ttl_max, .retained_for = attributes_ttl_max, .shards = 1}, Origin{1}};
+}
 
 std::optional<Loaded> load_now(Store& store, std::string_view value, Ms ttl, WallMs wall,
                                const EntryOptions& entry) {

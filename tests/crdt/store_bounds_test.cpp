@@ -224,7 +224,9 @@ TEST_CASE("capacity: however many go for one entry, their stubs stay within thei
 TEST_CASE("capacity: the counters return to where they began once all is forgotten", "[store]") {
   for (const std::size_t shards : {1, 8}) {
     Random random{shards};
-    Store store{{.capacity_bytes = 512 * 1024, .max_ttl = Ms{60'000}, .shards = shards}, self};
+    Store store{
+        {.capacity_bytes = 512 * 1024, .max_ttl = Ms{60'000}, .retained_for = Ms{60'000}, .shards = shards},
+        self};
     const std::size_t empty = store.stats().bytes;
     for (int i = 0; i < 5'000; ++i) {
       const std::string key = std::to_string(random.below(2'000));
@@ -311,7 +313,7 @@ TEST_CASE("expiry: a clear in the middle of a sweep leaves nothing behind", "[st
 }
 
 TEST_CASE("retention: a version forgotten early does not let an older one back", "[store]") {
-  Store store{{.max_ttl = Ms{100'000}, .shards = 1}, self};
+  Store store{{.max_ttl = Ms{100'000}, .retained_for = Ms{100'000}, .shards = 1}, self};
   const Write first = put_of("k", "long", hlc(0), east, Ms{100'000});
   deliver(store, put_of("k", "short", hlc(1), east, Ms{10}), at(1));
   for (const std::int64_t when : {11, 50'000, 99'999, 101'000}) {
@@ -319,7 +321,7 @@ TEST_CASE("retention: a version forgotten early does not let an older one back",
     deliver(store, first, at(when));
     REQUIRE_FALSE(value_at(store, "k", at(when)));
   }
-  // Until stamp + max_ttl + 2 * max_drift, and no longer.
+  // Until stamp + retained_for + 2 * max_drift, and no longer.
   REQUIRE(store.peek(store.hash("k")));
   store.sweep(1'000, at(101'001));
   REQUIRE_FALSE(store.peek(store.hash("k")));
@@ -375,7 +377,7 @@ TEST_CASE("stubs: young ones stay, though values have to go for them", "[store]"
 }
 
 TEST_CASE("stubs: adopted floors that have ended take no room from new ones", "[store]") {
-  Store store{{.max_ttl = Ms{1'000}, .shards = 1}, self};
+  Store store{{.max_ttl = Ms{1'000}, .retained_for = Ms{1'000}, .shards = 1}, self};
   store.adopt_gc_horizons({{east, hlc(10)}});
   (void)store.clock().now(at(5'000));
   Stamps most;  // With one more, the lowest would be folded into a floor for all others.
@@ -385,7 +387,9 @@ TEST_CASE("stubs: adopted floors that have ended take no room from new ones", "[
 }
 
 TEST_CASE("stubs: floors end with the retention of what they stand for", "[store]") {
-  Store store{{.max_ttl = Ms{1'000}, .shards = 1, .stub_slots = 0, .stub_age_min = Ms{0}}, self};
+  Store store{
+      {.max_ttl = Ms{1'000}, .retained_for = Ms{1'000}, .shards = 1, .stub_slots = 0, .stub_age_min = Ms{0}},
+      self};
   store.erase("k", at(0));
   store.adopt_gc_horizons({{east, hlc(10)}});
   REQUIRE(store.gc_horizons().size() == 2);

@@ -94,7 +94,7 @@ TEST_CASE("drain: it is lost when a queued key was dropped, and only for links t
 }
 
 TEST_CASE("drain: what is past retention is not missed", "[store]") {
-  Store store{{.max_ttl = Ms{1'000}, .shards = 1}, self};
+  Store store{{.max_ttl = Ms{1'000}, .retained_for = Ms{1'000}, .shards = 1}, self};
   RingCursor cursor = cursor_now(store);
   store.set("k", "v", Ms{1'000}, at(0));
   store.sweep(1'000, at(2'000));

@@ -289,7 +289,7 @@ TEST_CASE("memory: one sweep does a bounded part of a round of compaction", "[st
 }
 
 TEST_CASE("memory: one sweep sifts a bounded part of many stubs", "[store][memory]") {
-  Store store{{.max_ttl = ttl, .shards = 1}, self};
+  Store store{{.max_ttl = ttl, .retained_for = ttl, .shards = 1}, self};
   for (int i = 0; i < 40'000; ++i) store.erase(std::to_string(i), at(i < 400 ? 0 : ttl.count()));
   store.sweep(2'000, at(ttl.count() * 3 / 2));
   CHECK(store.stats().stubs < 40'000);
@@ -297,7 +297,7 @@ TEST_CASE("memory: one sweep sifts a bounded part of many stubs", "[store][memor
 }
 
 TEST_CASE("memory: the hand keeps its pace while stubs are sifted", "[store][memory]") {
-  Store store{{.max_ttl = ttl, .shards = 1}, self};
+  Store store{{.max_ttl = ttl, .retained_for = ttl, .shards = 1}, self};
   const int stubs = GENERATE(4'000, 40'000);
   for (int i = 0; i < stubs; ++i) store.erase(std::to_string(i), at(i < 400 ? 0 : ttl.count()));
   for (int i = 0; i < 1'000; ++i) store.set("k" + std::to_string(i), "v", Ms{1}, at(ttl.count()));

@@ -94,7 +94,7 @@ TEST_CASE("ring walk: a silent origin that is closed up to its last write has lo
 
 TEST_CASE("ring walk: an origin whose time is over leaves the ring without a trace", "[walk]") {
   StoreOptions options = short_ring();
-  options.max_ttl = Ms{1'000};
+  options.max_ttl = options.retained_for = Ms{1'000};
   Store store{options, self};
   deliver(store, erase_of("old", hlc(5), east, Ms{1'000}), at(5));
   write_ten(store, 99'999);

@@ -15,6 +15,7 @@ constexpr Ms ttl{3'600'000};
 StoreOptions forgetful(std::uint64_t secret = 0) {
   return {.capacity_entries = 20,
           .max_ttl = Ms{3'600'000},
+          .retained_for = Ms{3'600'000},
           .placement_secret = secret,
           .shards = 1,
           .stub_slots = 1'000,
@@ -197,7 +198,8 @@ TEST_CASE("stubs: over the budget the oldest goes first", "[stubs]") {
 
 TEST_CASE("stubs: an eighth goes at a time, also in a burst after a quiet day", "[stubs]") {
   constexpr int day = 86'400'000;
-  Store store{{.capacity_bytes = 256 << 10, .max_ttl = Ms{2 * day}, .shards = 1}, self};
+  Store store{{.capacity_bytes = 256 << 10, .max_ttl = Ms{2 * day}, .retained_for = Ms{2 * day}, .shards = 1},
+              self};
   for (int ms = 0; ms < day; ms += day / 100) store.erase("quiet " + std::to_string(ms), at(ms));
   std::size_t most = 0;
   for (int i = 0; i < 30'000; ++i) {
@@ -241,7 +243,7 @@ TEST_CASE("stubs: those that were closed since go before those that are still un
 }
 
 TEST_CASE("stubs: a sweep takes about as many away as it may look at", "[stubs]") {
-  Store store{{.max_ttl = ttl, .shards = 1}, self};
+  Store store{{.max_ttl = ttl, .retained_for = ttl, .shards = 1}, self};
   for (int i = 0; i < 10'000; ++i) store.erase(std::to_string(i), at(0));
   store.sweep(2'000, at(0) + 2 * ttl);
   CHECK(store.stats().stubs <= 8'000);
@@ -358,7 +360,7 @@ TEST_CASE("stubs: what is dropped before a walk comes to it is told", "[stubs]")
 }
 
 TEST_CASE("stubs: each is kept for its own retention, and hardly longer", "[stubs]") {
-  Store store{{.max_ttl = Ms{100'000}, .shards = 1}, self};
+  Store store{{.max_ttl = Ms{100'000}, .retained_for = Ms{100'000}, .shards = 1}, self};
   store.erase("first", at(0));
   store.erase("second", at(40'000));
   const auto sweep_at = [&](std::int64_t ms) {

@@ -17,6 +17,7 @@ struct Flooded {
   Store store{{.capacity_bytes = 1 << 20,
                .capacity_entries = 200,
                .max_ttl = ttl,
+               .retained_for = ttl,
                .shards = 1,
                .stub_slots = 100,
                .reserve_bytes = 1 << 20},

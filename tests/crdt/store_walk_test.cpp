@@ -321,7 +321,7 @@ TEST_CASE("walk: in a resync, doubtful values travel as stubs, and so does what 
   for (int i = 0; i < 10; ++i) deliver(store, put_of(std::to_string(i), "v", hlc(i), Origin{1}), at(20));
   Scan scan = store.begin_scan({.watermarks = {{Origin{1}, hlc(7)}}, .resync_up_to = hlc(5)});
   std::vector<Outgoing> sent;
-  REQUIRE(store.scan(scan, 100'000, at(20), sent, hlc(3)));
+  REQUIRE(store.scan(scan, 100'000, at(20), sent, {hlc(3)}));
   RingCursor cursor;
   (void)store.end_scan(std::move(scan), cursor);
   REQUIRE(sent.size() == 8);  // 0 to 5 and 8, 9

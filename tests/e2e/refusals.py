@@ -21,11 +21,6 @@ def other_cluster(world):
     refused_both_ways(world, "cluster", "--cluster", "red", "blue")
 
 
-@case("refused: a node with another max_ttl, with the reason in both logs")
-def other_max_ttl(world):
-    refused_both_ways(world, "max_ttl", "--max-ttl", "1h", "2h")
-
-
 @case("refused: a node with another max_drift, with the reason in both logs")
 def other_max_drift(world):
     refused_both_ways(world, "max_drift", "--max-drift", "500ms", "400ms")

@@ -54,7 +54,7 @@ std::string rejection_of(const std::string& attributes, std::size_t value_bytes)
   REQUIRE(place != payload.end());
   REQUIRE(wanted.size() == attributes.size());
   std::ranges::copy(std::as_bytes(std::span{attributes}), place);
-  const Decoded result = decode(payload, {.max_ttl = hour});
+  const Decoded result = decode(payload, {});
   return std::holds_alternative<Rejected>(result) ? std::get<Rejected>(result).reason : "";
 }
 

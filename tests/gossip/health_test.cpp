@@ -87,13 +87,12 @@ TEST_CASE("health: without a link a node is ready after connect_timeout", "[heal
   CHECK_FALSE(health_of(wires, node).caught_up);
 }
 
-TEST_CASE("health: a refusal for another max_ttl or max_drift is a problem on both sides, with its remedy",
-          "[health]") {
+TEST_CASE("health: a refusal for another max_drift is a problem on both sides, with its remedy", "[health]") {
   Wires wires;
   auto& old_node = wires.add();
   Setup setup = joining({&old_node});
-  const std::string remedy = GENERATE("set other_max_ttl", "call clear()");
-  (remedy == "call clear()" ? setup.store.max_drift : setup.store.max_ttl) *= 2;
+  const std::string remedy = "call clear()";
+  setup.store.max_drift *= 2;
   auto& new_node = wires.add(setup);
   wires.run(1s);
   for (const auto* node : {&old_node, &new_node}) {

@@ -72,8 +72,7 @@ inline void give_stub(Wires& wires, Wires::Node& node, const Wires::Node& holder
 
 /// What a node said. The views point into the frame.
 inline Received decoded(const Frame& frame) {
-  return std::get<Received>(
-      decode(payload_of(frame), {.max_ttl = hour, .hash_seed = crdt::cluster_seed("default")}));
+  return std::get<Received>(decode(payload_of(frame), {.hash_seed = crdt::cluster_seed("default")}));
 }
 /// Whether the node said anything to the stranger that `wanted` accepts.
 inline bool heard(const Wires::Stranger& stranger, const std::function<bool(const Received&)>& wanted) {

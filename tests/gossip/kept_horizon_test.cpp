@@ -99,6 +99,34 @@ TEST_CASE_METHOD(Cluster,
   CHECK(streams(x, y));
 }
 
+TEST_CASE_METHOD(Cluster, "kept horizons: a forgotten erase of a dead writer ends the row on all members",
+                 "[resync]") {
+  Setup forgetful = keeping("eu");
+  forgetful.store.stub_slots = 0;
+  auto& x = wires.add(forgetful);
+  auto& y = wires.add(joining({&x}, keeping("us")));
+  settle(wires, x, y);
+  wires.set(y, "row", "old");
+  run(2s);
+  wires.cut(x, y);
+  wires.set(x, "session of x", "v");
+  wires.set(y, "session of y", "v");
+  run(1s);
+  const Hlc now = Hlc::at(wires.wall(x));
+  const geolru::crdt::Meta erase{x.store->hash("row"), {now, Origin{77}}, now, 60'000, true, true};
+  x.store->apply({.meta = erase}, x.store->clock().admit(now, wires.wall(x)).value(), {}, wires.wall(x));
+  REQUIRE_FALSE(x.store->peek(erase.hash));
+  wires.heal();
+  run(40s);
+  CHECK(wires.get(y, "row") == "-");
+  CHECK(closed_at(y, erase.stamp.origin).is_zero());
+  for (auto* node : {&x, &y}) {
+    CHECK(wires.get(*node, "session of x") == "v");
+    CHECK(wires.get(*node, "session of y") == "v");
+  }
+  CHECK(streams(x, y));
+}
+
 TEST_CASE_METHOD(Cluster, "kept horizons: a peer with other lists learns of every forgotten write",
                  "[resync]") {
   Setup forgetful = keeping("eu", "lock");

@@ -76,8 +76,7 @@ class Region {
     for (const Wires::Arrival& arrival : wires_.arrivals) {
       if (arrival.from != members_.back()->index) continue;
       const auto message =
-          decode(payload_of(arrival.frame),
-                 {.max_ttl = hour, .hash_seed = crdt::cluster_seed(std::to_string(load_.seed))});
+          decode(payload_of(arrival.frame), {.hash_seed = crdt::cluster_seed(std::to_string(load_.seed))});
       const auto* const offer = std::get_if<ReceivedHandover>(&std::get<Received>(message));
       if (offer == nullptr) continue;
       for (const crdt::Incoming& record : offer->records) {

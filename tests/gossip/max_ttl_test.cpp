@@ -1,92 +1,108 @@
-// tests/gossip/max_ttl_test.cpp – nodes with different values of max_ttl in one cluster.
+// tests/gossip/max_ttl_test.cpp – nodes with different values of max_ttl in one cluster, and nodes of release 0.9.
 #include "tests/gossip/helpers.hpp"
 #include "tests/support/catch.hpp"
 
 namespace geolru::gossip {
 namespace {
 
-constexpr Ms short_ttl = 20s;
-
-Setup with_max_ttls(Ms own, Ms other, Setup setup = {}) {
-  setup.store.max_ttl = own;
-  setup.store.other_max_ttl = other;
+Setup capped(Ms max_ttl, Setup setup = {}) {
+  setup.store.max_ttl = max_ttl;
   setup.engine.serves_followers = true;
   return setup;
 }
 
-TEST_CASE("max_ttl: nodes link only if each knows the value of the other", "[max_ttl]") {
-  const auto [own, other, links] = GENERATE(table<Ms, Ms, bool>({{short_ttl, 0s, true},
-                                                                 {short_ttl, 2 * hour, true},
-                                                                 {hour, short_ttl, true},
-                                                                 {hour, 0s, false},
-                                                                 {hour, 2 * hour, false},
-                                                                 {2 * hour, short_ttl, false}}));
-  const bool follows = GENERATE(true, false);
-  CAPTURE(own.count(), other.count(), follows);
-  Wires wires;
-  Wires::Node& first = wires.add(with_max_ttls(short_ttl, hour));
-  Setup setup = with_max_ttls(own, other, joining({&first}));
-  setup.engine.follows = follows;
-  Wires::Node& second = wires.add(setup, follows ? Wires::Listens::no : Wires::Listens::yes);
-  wires.run(2s);
-  CHECK((follows ? first.engine->gauges().followers == 1 : streams(first, second)) == links);
-  const auto is_refusal = [&](const Log& log) {
-    const char* const remedy = follows ? "set max_ttl to 20000 ms" : "in two deploys";
-    return log.severity == Severity::error && log.text.find(remedy) != std::string::npos;
-  };
-  for (const Wires::Node* node : {&first, &second})
-    CHECK(std::ranges::any_of(node->logs, is_refusal) != links);
+Hello hello_of_old_node(Wires& wires, const Wires::Node& node, Ms max_ttl = 24h) {
+  Hello hello = hello_of(wires, node);
+  hello.version = 13;
+  hello.max_ttl = max_ttl;
+  hello.other_max_ttl = 0s;
+  hello.began = wires.wall(node);
+  hello.member_stamp = Hlc::at(wires.wall(node));
+  hello.lifetime = timing::member_lifetime;
+  return hello;
 }
 
-TEST_CASE("max_ttl: a node that a deploy has skipped keeps its link, and gets shorter TTLs", "[max_ttl]") {
+TEST_CASE("max_ttl: nodes with different caps link, and keep each other's TTLs", "[max_ttl]") {
   Wires wires;
-  Wires::Node& relay = wires.add(with_max_ttls(short_ttl, hour, in_region("a")));
-  Wires::Node& skipped = wires.add(with_max_ttls(short_ttl, 0s, joining({&relay}, in_region("a"))));
-  Wires::Node& raised = wires.add(with_max_ttls(hour, short_ttl, joining({&relay}, in_region("b"))));
-  Setup of_follower = with_max_ttls(short_ttl, 0s, joining({&relay}, in_region("a")));
-  of_follower.engine.follows = true;
-  of_follower.engine.preferred_member = relay.address();
-  Wires::Node& follower = wires.add(of_follower, Wires::Listens::no);
-  wires.run(10s);
-  CHECK_FALSE(relay.logged("a linked node lacks other_max_ttl"));
-  wires.set(raised, "k", "v", hour);
-  wires.run(5s);
-  wires.fetch(follower, "k");
+  Wires::Node& uncapped = wires.add(capped(crdt::no_expiry));
+  Wires::Node& other = wires.add(capped(20s, joining({&uncapped})));
+  settle(wires, uncapped, other);
+  wires.set(uncapped, "k", "v", crdt::no_expiry);
+  wires.run(1min);
+  CHECK(other.store->peek(other.store->hash("k")).value().meta.lifetime() == crdt::no_expiry);
+  CHECK(wires.get(other, "k") == "v");
+}
+
+TEST_CASE("max_ttl: a node of release 0.9 needs the same value, or 24 hours", "[max_ttl]") {
+  const auto [own, theirs, links] = GENERATE(table<Ms, Ms, bool>(
+      {{crdt::no_expiry, 24h, true}, {hour, hour, true}, {crdt::no_expiry, hour, false}}));
+  Wires wires;
+  Wires::Node& node = wires.add(capped(own));
+  auto& old = wires.stranger(node);
+  wires.say(old, hello_of_old_node(wires, node, theirs));
+  CHECK(node.engine->established(old.link) == links);
+  CHECK(node.logged("keep max_ttl until all are upgraded") != links);
+}
+
+TEST_CASE("max_ttl: a node of release 0.9 gets TTLs that it accepts", "[max_ttl]") {
+  const auto [ttl, sent] = GENERATE(table<Ms, Ms>({{crdt::no_expiry, 24h}, {48h, 24h - 1ms}, {hour, hour}}));
+  Wires wires;
+  Wires::Node& node = wires.add(capped(crdt::no_expiry));
+  wires.set(node, "k", "v", ttl);
+  auto& old = wires.stranger(node);
+  wires.say(old, hello_of_old_node(wires, node));
+  wires.say(old, Digest{.request = Request::catch_up});
   wires.run(1s);
-  CHECK(relay.store->ttl("k", wires.wall(relay)) > 50min);
-  for (Wires::Node* node : {&skipped, &follower}) {
-    CHECK(wires.get(*node, "k") == "v");
-    CHECK(node->store->ttl("k", wires.wall(*node)) < short_ttl);
-  }
-  CHECK(relay.logged("a linked node lacks other_max_ttl"));
-  wires.erase(raised, "k");
-  wires.run(5s);
-  for (Wires::Node* node : {&skipped, &follower}) {
-    CHECK_FALSE(node->store->ttl("k", wires.wall(*node)));
-    CHECK(node->stats().rejected_frames == 0);
-  }
+  CHECK(heard(old, [&](const Received& message) {
+    const auto* records = std::get_if<ReceivedRecords>(&message);
+    return records != nullptr && !records->records.empty() && records->records[0].meta.lifetime() == sent;
+  }));
 }
 
-TEST_CASE("max_ttl: the GC horizon of a dead node stops no stream to a node that has forgotten it",
+TEST_CASE("max_ttl: a member of release 0.9 caps the cluster until it leaves, even while it is absent",
           "[max_ttl]") {
   Wires wires;
-  Setup forgetful = with_max_ttls(short_ttl, hour);
-  forgetful.store.stub_slots = 2;
-  forgetful.store.stub_age_min = 0ms;
-  Wires::Node& keeper = wires.add(forgetful);
-  Wires::Node& dead = wires.add(with_max_ttls(short_ttl, 0s, joining({&keeper})));
-  settle(wires, keeper, dead);
-  for (int i = 0; i < 50; ++i) wires.erase(dead, std::to_string(i));
-  wires.run(1s);
-  wires.act(dead, [](Engine& engine, Now now) { engine.leave(now); });
-  wires.run(1min);
-  REQUIRE_FALSE(keeper.store->gc_horizons().empty());
-  Wires::Node& plain = wires.add(with_max_ttls(short_ttl, 0s, joining({&keeper})));
-  wires.run(40s);
-  CHECK(streams(keeper, plain));
-  CHECK(keeper.stats().resyncs + plain.stats().resyncs == 0);
-  CHECK(keeper.stats().catch_ups <= 3);
-  CHECK(plain.stats().audit_repairs == 0);
+  Wires::Node& node = wires.add(capped(crdt::no_expiry));
+  Wires::Node& remote = wires.add(capped(crdt::no_expiry, joining({&node}, in_region("us"))));
+  settle(wires, node, remote);
+  auto& old = wires.stranger(node);
+  const Hello hello = hello_of_old_node(wires, node);
+  wires.say(old, hello);
+  CHECK(node.store->cap().longest() == 24h);
+  wires.run(3s);
+  CHECK(remote.store->cap().longest() == 24h);
+  const bool leaves = GENERATE(true, false);
+  const Member gone{.origin = hello.origin,
+                    .stamp = Hlc::at(wires.wall(node)),
+                    .lifetime = hello.lifetime,
+                    .left = true,
+                    .region = hello.region,
+                    .version = 13};
+  if (leaves) wires.say(old, Members{.members = {gone}, .are_news = true});
+  wires.run(leaves ? Ms{5s} : timing::member_lifetime + 10s);
+  for (const auto* each : {&node, &remote}) CHECK(each->store->cap().is_set() != leaves);
+  Wires::Node& late = wires.add(capped(crdt::no_expiry, joining({&node}, in_region("asia"))));
+  wires.run(5s);
+  CHECK(late.store->cap().is_set() != leaves);
+}
+
+TEST_CASE("max_ttl: a follower of release 0.9 caps the other members too", "[max_ttl]") {
+  Wires wires;
+  Wires::Node& node = wires.add(capped(crdt::no_expiry));
+  Wires::Node& remote = wires.add(capped(crdt::no_expiry, joining({&node}, in_region("us"))));
+  settle(wires, node, remote);
+  auto& old = wires.stranger(node);
+  Hello hello = hello_of_old_node(wires, node);
+  hello.follows = true;
+  wires.say(old, hello);
+  CHECK(node.store->cap().is_set());
+  for (Ms waited{}; waited < 2s; waited += 500ms) {
+    wires.say(old, FollowerCall{.forwarded = forwarded::Probe{}});
+    wires.run(500ms);
+  }
+  CHECK(remote.store->cap().is_set());
+  wires.run(60s);
+  for (const auto* each : {&node, &remote}) CHECK_FALSE(each->store->cap().is_set());
 }
 
 }  // namespace

@@ -298,27 +298,29 @@ TEST_CASE("snapshot: one that does not suit the cache is refused with the reason
   CHECK_THROWS_WITH(refusal(same, saved_at + 10min + 1ms), ContainsSubstring("too old"));
   CHECK_NOTHROW(refusal(same, saved_at - 400ms));
   CHECK_THROWS_WITH(refusal(same, saved_at - 600ms), ContainsSubstring("from the future"));
-  CHECK_THROWS_WITH(refusal([](auto& o) { o.max_ttl = 12h; }, saved_at), ContainsSubstring("max_ttl"));
   CHECK_THROWS_WITH(refusal([](auto& o) { o.max_drift = 1s; }, saved_at), ContainsSubstring("max_drift"));
   CHECK_THROWS_WITH(refusal([](auto& o) { o.replicated = false; }, saved_at), ContainsSubstring("is local"));
 }
 
-TEST_CASE("snapshot: it needs the longer max_ttl only if it has a record that does", "[snapshot]") {
-  crdt::StoreOptions changing = snapshot_store(), raised = snapshot_store();
-  changing.other_max_ttl = raised.max_ttl = 48h;
-  const Ms ttl = GENERATE(24h, 25h);
-  crdt::Store store{changing, saver};
-  store.set("k", "v", ttl, saved_at);
-  const std::string file = snapshot_of(store);
-  for (const crdt::StoreOptions& options : {changing, raised, snapshot_store()}) {
-    crdt::Store restored{options, Origin{8}};
-    if (ttl > options.longest_ttl()) {
-      CHECK_THROWS_WITH(restore_from(file, restored), ContainsSubstring("max_ttl"));
-    } else {
-      static_cast<void>(restore_from(file, restored));
-      CHECK(restored.peek(restored.hash("k"))->meta.ttl_ms == ttl.count());
-    }
-  }
+TEST_CASE("snapshot: a lower max_ttl shortens none of its entries", "[snapshot]") {
+  crdt::StoreOptions uncapped = snapshot_store(), capped = snapshot_store();
+  uncapped.max_ttl = crdt::no_expiry;
+  capped.max_ttl = 1h;
+  crdt::Store store{uncapped, saver}, restored{capped, Origin{8}};
+  store.set("k", "v", crdt::no_expiry, saved_at);
+  static_cast<void>(restore_from(snapshot_of(store), restored));
+  CHECK(restored.peek(restored.hash("k"))->meta.lifetime() == crdt::no_expiry);
+}
+
+TEST_CASE("snapshot: a local cache restores a far entry of any age", "[snapshot]") {
+  crdt::StoreOptions local = snapshot_store();
+  local.replicated = false;
+  local.max_ttl = crdt::no_expiry;
+  crdt::Store store{local, saver}, restored{local, Origin{8}};
+  store.set("k", "v", std::chrono::days{400}, saved_at - std::chrono::days{300});
+  const WallMs expires = store.peek(store.hash("k"))->meta.expires();
+  static_cast<void>(restore_from(snapshot_of(store), restored));
+  CHECK(restored.ttl("k", saved_at) == expires - saved_at);
 }
 
 TEST_CASE("snapshot: a write after the restart wins, even if the clock is behind", "[snapshot]") {

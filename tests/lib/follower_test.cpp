@@ -481,7 +481,7 @@ TEST_CASE("follower: why names the writer of a clear, not that of the cleared va
 TEST_CASE("follower: its health names why a node refuses it", "[lib][net]") {
   const auto [options, cause] = GENERATE(table<Options, std::string>(
       {{Options{.listen = "127.0.0.1:0"}, "serve_followers"},
-       {Options{.max_ttl = 5s, .listen = "127.0.0.1:0", .serve_followers = true}, "max_ttl differs"},
+       {Options{.listen = "127.0.0.1:0", .max_drift = 1s, .serve_followers = true}, "max_drift differs"},
        {Options{.region = "far", .listen = "127.0.0.1:0", .serve_followers = true}, "region differs"}}));
   Cache node{options};
   const std::string ended = Followed{}.address;

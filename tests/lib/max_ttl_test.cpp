@@ -1,4 +1,4 @@
-// TTLs that meet max_ttl or other_max_ttl.
+// TTLs with and without max_ttl.
 #include <geolru/testing.hpp>
 
 #include "tests/lib/support.hpp"
@@ -26,22 +26,50 @@ TEST_CASE("max_ttl: each TTL that is cut counts, and the first is logged with th
   CHECK(cache.stats().ttls_cut == 6);
   cache.close();
   REQUIRE(lines.size() == 1);
-  CHECK_THAT(lines[0], Catch::Matchers::ContainsSubstring("other_max_ttl"));
+  CHECK_THAT(lines[0], Catch::Matchers::ContainsSubstring("raise or remove max_ttl"));
 }
 
-TEST_CASE("max_ttl: callers get no more than max_ttl, and never exactly other_max_ttl", "[lib]") {
-  const auto ttl_of = [](Options options, const SetOptions& set) {
-    options.clock = std::make_shared<ManualClock>();
-    Cache cache{options};
-    cache.set("k", "v", set);
+std::optional<std::chrono::milliseconds> ttl_of_set(Options options, const SetOptions& set) {
+  options.clock = std::make_shared<ManualClock>();
+  Cache cache{options};
+  cache.set("k", "v", set);
+  return cache.ttl("k");
+}
+
+TEST_CASE("max_ttl: callers get no more than max_ttl", "[lib]") {
+  CHECK(ttl_of_set({.max_ttl = 24h}, {.ttl = 25h}) == 24h);
+  CHECK(ttl_of_set({.max_ttl = 2h}, {}) == 2h);
+  CHECK(ttl_of_set({.max_ttl = 1h}, {.ttl = 2h, .stays_limited = true}) == 1h - 1ms);
+}
+
+TEST_CASE("max_ttl: without it, a TTL is true, and a write without one lasts 24 hours", "[lib]") {
+  using Days = std::chrono::days;
+  CHECK(ttl_of_set({}, {}) == 24h);
+  CHECK(ttl_of_set({}, {.ttl = 24h}) == 24h - 1ms);
+  CHECK(ttl_of_set({.ttl = Days{14}}, {}) == Days{14});
+  CHECK(ttl_of_set({}, {.ttl = Days{30}, .stale_if_error = Days{30}}) == Days{30});
+  CHECK(ttl_of_set({}, {.ttl = Days{400}}) > Days{400} - 10s);
+  CHECK(ttl_of_set({.ttl_jitter = 1}, {.ttl = std::chrono::milliseconds::max()}) == no_expiry);
+  CHECK(ttl_of_set({}, {.ttl = no_expiry, .stays_limited = true}) < Days{20 * 365});
+}
+
+TEST_CASE("max_ttl: without it, a load lasts as long as it asks, up to 49 days", "[lib]") {
+  using Days = std::chrono::days;
+  Cache cache{{.clock = std::make_shared<ManualClock>()}};
+  const auto ttl_of_load = [&](const SetOptions& options) {
+    cache.erase("k");
+    cache.get_or_load("k", [] { return "v"; }, options);
     return cache.ttl("k");
   };
-  CHECK(ttl_of({.max_ttl = 1h, .other_max_ttl = 2h}, {.ttl = 90min}) == 1h);
-  CHECK(ttl_of({.max_ttl = 2h, .other_max_ttl = 1h}, {.ttl = 1h}) == 1h - 1ms);
-  CHECK(ttl_of({.ttl = 1h, .max_ttl = 2h, .other_max_ttl = 1h}, {}) == 1h - 1ms);
-  CHECK(ttl_of({.max_ttl = 2h, .other_max_ttl = 1h}, {.ttl = 59min, .stale_if_error = 1min}) == 59min - 1ms);
-  CHECK(ttl_of({.max_ttl = 1h}, {.ttl = 2h, .stays_limited = true}) == 1h - 1ms);
-  CHECK_THROWS_WITH(Cache{{.other_max_ttl = -1s}}, Catch::Matchers::ContainsSubstring("other_max_ttl"));
+  CHECK(ttl_of_load({}) == 24h);
+  CHECK(ttl_of_load({.ttl = Days{14}}) == Days{14});
+  CHECK(ttl_of_load({.ttl = no_expiry}) == Days{49});
+}
+
+TEST_CASE("max_ttl: other_max_ttl is accepted, and the log says that it can go", "[lib]") {
+  std::string log;
+  Cache{{.log = [&](LogLevel, std::string_view line) { log += line; }, .other_max_ttl = 1h}}.close();
+  CHECK_THAT(log, Catch::Matchers::ContainsSubstring("other_max_ttl has no effect"));
 }
 
 }  // namespace

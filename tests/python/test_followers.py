@@ -318,7 +318,7 @@ def test_the_member_is_restarted_and_ends_with_a_killed_master(gunicorn):
     eventually(lambda: not member_of(master))
 
 
-@pytest.mark.parametrize("option, name", [("max_ttl=7200", "MAX_TTL"), ("secrets='s' * 32", "SECRET")])
+@pytest.mark.parametrize("option, name", [("max_drift=2", "MAX_DRIFT"), ("secrets='s' * 32", "SECRET")])
 def test_a_worker_that_disagrees_with_the_member_names_the_variable(gunicorn, tmp_path, option, name):
     (tmp_path / "other.py").write_text(f"import geolru\ncache, app = geolru.Cache.from_env({option}), print")
     _, master = gunicorn(f"--chdir={tmp_path}", "--workers=1", app="other:app")

@@ -341,21 +341,18 @@ def test_sigterm_waits_for_the_neighbours_to_take_the_keys_but_not_beyond_the_ti
     assert "drain_timeout" in leaving.log()
 
 
-def test_both_values_of_max_ttl_mean_no_ttl_while_a_deploy_swaps_them(world):
+def test_max_ttl_caps_only_a_servers_own_writes(world):
     flags = ["--listen", "127.0.0.1:0", "--fetch-timeout", "30s"]
-    old = world.start(*flags, "--max-ttl", "1h", "--other-max-ttl", "9h")
-    new = world.start(*flags, "--max-ttl", "9h", "--other-max-ttl", "1h", "--seed", old.node_address())
-    for server in (old, new):
+    servers = [world.start(*flags, "--max-ttl", "1h")]
+    servers.append(world.start(*flags, "--seed", servers[0].node_address()))
+    for server in servers:
         server.wait_for_links(1)
         server.wait_until_warm()
-    clients = old.connect(), new.connect()
-    for number in range(16):  # Each server decides some of the keys.
-        writer, reader = clients[number % 2], clients[1 - number % 2]
-        key = f"key:{number}"
-        assert [writer("INCR", key), reader("INCR", key), reader("TTL", key)] == [1, 2, -1]
-        assert [writer("EXPIRE", key, 3600), reader("INCR", key)] == [1, 3]
-        assert 3000 < reader("TTL", key) <= 3600
-        assert [clients[1]("EXPIRE", key, 20000), clients[0]("INCR", key)] == [1, 4]
-        assert clients[0]("EXPIRE", key, 30000, "GT") == 0
-        assert 19000 < clients[0]("TTL", key) <= 20000
-        assert [writer("PERSIST", key), reader("TTL", key)] == [1, -1]
+    capped, free = (server.connect() for server in servers)
+    for key in (f"key:{number}" for number in range(16)):  # Each server decides some of the keys.
+        assert [free("INCR", key), capped("INCR", key), capped("TTL", key), free("TTL", key)] == [1, 2, -1, -1]
+        assert [free("EXPIRE", key, 20000), capped("INCR", key)] == [1, 3]
+        assert capped("EXPIRE", key, 30000, "GT") == 0
+        assert 19000 < capped("TTL", key) <= 20000
+        assert capped("EXPIRE", key, 7200) == 1 and 3000 < free("TTL", key) <= 3600
+        assert [free("PERSIST", key), capped("TTL", key)] == [1, -1]

@@ -18,6 +18,14 @@ def test_a_key_without_a_ttl_looks_persistent_and_a_long_ttl_is_cut(world):
     assert client.pipeline([["PERSIST", "a"], ["TTL", "a"], ["PERSIST", "a"]]) == [1, -1, 0]
 
 
+def test_by_default_a_ttl_is_true_and_so_is_no_expiry(world):
+    client = world.start().connect()
+    for days in (1, 14, 49, 50, 3650):
+        assert client.pipeline([["SET", "a", 1, "EX", days * 86_400], ["INCR", "a"]]) == ["OK", 2]
+        assert -30 < client("TTL", "a") - days * 86_400 <= 0
+    assert client.pipeline([["PERSIST", "a"], ["TTL", "a"], ["INCR", "b"], ["TTL", "b"]]) == [1, -1, 1, -1]
+
+
 def test_no_key_outlives_max_ttl(world):
     client = world.start("--max-ttl", "300ms").connect()
     assert client.pipeline([["SET", "a", 1], ["SET", "b", 1, "EX", 1000]]) == ["OK", "OK"]
@@ -33,7 +41,7 @@ def test_a_ttl_that_is_cut_counts_and_is_logged_once(world):
         client(*command)
         assert 3000 < client("TTL", "a") <= 3600
     assert server.metric("ttls_cut_total") == 3
-    eventually(lambda: "other_max_ttl" in server.log())
+    eventually(lambda: "is cut to max_ttl" in server.log())
     assert server.log().count("is cut to max_ttl") == 1
 
 

@@ -72,9 +72,9 @@ def test_the_logged_url_names_the_own_region_and_lets_an_operator_look_in(world,
     with Process([node, url_of(server)], stdin=subprocess.PIPE, stdout=subprocess.PIPE):
         eventually(lambda: b"has 1 follower." in server.connect()("GEOLRU.STATUS"), "the follower")
     assert len(server.members()) == 2
-    with Process([node, url_of(server), "--max-ttl=1h"], None, world.folder / "log", stdin=subprocess.PIPE,
+    with Process([node, url_of(server), "--max-drift=1s"], None, world.folder / "log", stdin=subprocess.PIPE,
                  stdout=subprocess.PIPE) as refused:
-        eventually(lambda: re.search(r"set max_ttl to (1209600000|90000) ms on the follower", refused.log()))
+        eventually(lambda: "set max_drift to 500 ms on the follower" in refused.log())
     assert "deploy" not in refused.log() + server.log()
 
 
@@ -136,16 +136,16 @@ def test_systemd_hears_why_a_start_waits_and_when_it_has_ended(world):
             assert "READY=1" not in message
         return message
 
-    seed = world.start("--listen", "127.0.0.1:0", "--max-ttl", "1h")
+    seed = world.start("--listen", "127.0.0.1:0", "--max-drift", "1s")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(f"\0{world.folder}")
         manager.settimeout(PATIENCE)
         how = {"NOTIFY_SOCKET": f"@{world.folder}"}
         flags = "--listen", "127.0.0.1:0", "--seed", seed.node_address()
         refused = world.start(*flags, environment=how)
-        assert "EXTEND_TIMEOUT_USEC=" in next_with("max_ttl differs")
+        assert "EXTEND_TIMEOUT_USEC=" in next_with("max_drift differs")
         refused.kill()
-        server = world.start(*flags, "--max-ttl", "1h", "--drain-timeout", "3s", environment=how)
+        server = world.start(*flags, "--max-drift", "1s", "--drain-timeout", "3s", environment=how)
         assert next_with("READY=1").startswith("STATUS=ready")
         assert server.connect(3)("GEOLRU.HEALTH")["warm"]
         with seed.frozen():

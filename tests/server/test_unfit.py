@@ -43,7 +43,7 @@ def test_a_long_copy_answers_loading_and_takes_invalidations(world):
         eventually(lambda: filler("GET", "session:out") is None, "the logout")
 
 
-@pytest.mark.parametrize("mistake", [["--max-ttl", "1h"], ["--secret", "another secret of enough bytes"]])
+@pytest.mark.parametrize("mistake", [["--max-drift", "1s"], ["--secret", "another secret of enough bytes"]])
 def test_a_refused_server_is_not_ready_but_answers(world, mistake):
     secret = ["--secret", "a secret of enough bytes"]
     seed = world.start(*FLAGS, "--listen", "127.0.0.1:0", *secret)

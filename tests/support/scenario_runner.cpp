@@ -133,7 +133,7 @@ class Player {
       node.seeds = {"all:7400"};
       node.store = tiny_store(spec.capacity, spec.stubs);
       node.store.stub_age_min = stub_age_;
-      node.store.max_ttl = max_ttl_;
+      node.store.max_ttl = node.store.retained_for = max_ttl_;
       if (spec.reserve != 0) node.store.reserve_bytes = spec.reserve;
       if (spec.named) node.identity = crdt::hash_content(spec.name);
       world_->add(std::move(node));

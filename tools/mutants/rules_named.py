@@ -54,7 +54,7 @@ BY_NAMED_TESTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      ["lib throttle: each call"]),
     ("store: adopted GC horizons end",
      [("crdt/store/engine_horizons.cpp",
-       "drop_gc_horizons_up_to(horizons, forgotten);", "static_cast<void>(forgotten);")],
+       "  condense(horizons);\n", "  fold_gc_horizons(horizons);\n")],
      ["crdt stubs: adopted floors that"]),
     ("store: a sparse index asks for sweeps",
      [("crdt/shard/shard.hpp",

@@ -28,7 +28,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "if (shard.stubs().dropped_gc_horizon() > visit.gc_horizons.back())", "if (false)"),
     # A peer that was briefly away catches up from the change ring instead of a scan.
     ("ring: it answers only what has not left it", "crdt/shard/shard_reader.cpp",
-     "if (!row.overrun.is_zero() && row.overrun > find_stamp(filter.watermarks, row.origin)) return false;",
+     "if (!row.overrun.is_zero() && row.overrun > filter.watermark_of(row.origin)) return false;",
      ""),
     ("ring: what leaves it is noted", "crdt/shard/change_log.hpp",
      "    row.overrun = std::max(row.overrun, std::min(oldest.stamped_by(), row.newest));\n",

@@ -121,8 +121,6 @@ Ref options_mismatch(Options& own, Arguments arguments) {
       {"cluster", own.cluster == member.cluster},
       {"region", own.region == member.region},
       {"listen", own.listen == member.listen},
-      {"max_ttl", own.max_ttl == member.max_ttl ||
-                      (own.max_ttl == member.other_max_ttl && own.other_max_ttl == member.max_ttl)},
       {"max_drift", own.max_drift == member.max_drift},
       {"secret", own.secrets.empty() || std::ranges::count(member.secrets, own.secrets.front()) != 0},
       {"secret_file", own.secret_file == member.secret_file},

@@ -34,9 +34,9 @@ class Atomic(Base):
         """Makes `key` expire `ttl` from now. Returns False if this node has no value. A follower may wait.
 
         Unlike a `set` of the same value, it loses to another node's concurrent erase. It writes nothing if
-        it would add less than `slack` times the TTL. The entry ends at most `max_ttl` after its value was
-        set. With `renews`, it can always reach half of `max_ttl` from now, but may undo an erase that is that
-        late.
+        it would add less than `slack` times the TTL. The entry ends at most 49 days, or `max_ttl`, after its
+        value was set. With `renews`, it can always reach half of that time from now, but may undo an erase
+        that is that late.
         """
         return self._node().touch(key, milliseconds("ttl", ttl), slack, renews)
 

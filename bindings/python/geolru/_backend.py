@@ -21,7 +21,7 @@ from ._replica import MISSING, NOT_HELD, Fetched
 from ._sites import Site, SiteCache
 
 FOR_EVER = math.inf
-"""A TTL that the library shortens to `max_ttl`."""
+"""The TTL of an entry without expiry."""
 
 _DECIDER_TIMEOUT_MS = 4000
 """After this time a member decides by itself, which can lose or repeat a call. The time therefore exceeds the

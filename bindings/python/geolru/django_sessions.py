@@ -7,8 +7,8 @@ nobody answers within 5 s, it raises geolru.Unreachable, so Django answers 500 a
 
 The keys and values are those of Django's cache engine, so a change of engine keeps all sessions. With either
 engine, a save loses to a concurrent logout. It can still undo a logout that a partition delays by more than
-about `max_ttl` / 16, or that follows the session's creation within 2 ms, or within `max_drift` if clocks
-differ.
+three days (or `max_ttl` / 16), or that follows the session's creation within 2 ms, or within `max_drift` if
+clocks differ.
 """
 from typing import Any
 

@@ -14,7 +14,7 @@ C = TypeVar("C", bound="LRUCache")
 
 DEFAULT_CAPACITY = 50_000
 DEFAULT_EXPIRATION = datetime.timedelta(days=60).total_seconds()
-# Every node uses the longest `max_ttl`, because nodes with different ones refuse each other.
+# The nodes of release 0.9 use this `max_ttl`, and refuse any other.
 _MAX_TTL = datetime.timedelta(days=49).total_seconds()
 
 

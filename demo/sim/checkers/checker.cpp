@@ -145,7 +145,7 @@ void Checker::note_swept_rows(NodeId node) {
                          .hash = row,
                          .stamp = held.stamp,
                          .as_of = held.as_of,
-                         .ttl = Ms{held.ttl_ms},
+                         .ttl = held.lifetime(),
                          .deleted = true,
                          .id = world_.next_write_id(),
                          .made_at = world_.now(),

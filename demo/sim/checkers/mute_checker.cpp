@@ -10,7 +10,7 @@ namespace geolru::sim {
 void MuteChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   // Most messages are none, and decoding them all takes long.
   if (frame->size() > frame_bytes_max || asks_of(from) == asks_[from]) return;
-  const auto received = message_in(frame, {world_.store(from).options().longest_ttl(), 0});
+  const auto received = message_in(frame, {});
   if (!received || !std::holds_alternative<gossip::Fetch>(*received)) return;
   const auto [it, is_first] = unanswered_.try_emplace({from, to}, Unanswered{.since = world_.now()});
   Unanswered& asked = it->second;

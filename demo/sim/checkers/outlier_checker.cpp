@@ -57,7 +57,7 @@ void OutlierChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   const NodeView& view = views_[from];
   if (!view.last || world_.paused_since(from, *view.since)) return;
   const crdt::StoreOptions& options = world_.store(from).options();
-  const auto received = message_in(frame, {options.longest_ttl(), options.hash_seed});
+  const auto received = message_in(frame, {options.hash_seed});
   if (!received || latest_of(view.self, *received) <= *view.last) return;
   checker_.fail("Outlier: a node whose clock is wrong sends what it stamps", from,
                 std::format("to node {}, {} ms after it could tell by the clocks of its peers",

@@ -138,7 +138,7 @@ void RestoreChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   const Downtime* downtime = withheld_by(from);
   if (downtime == nullptr || !gossip::carries_registers(payload_of(frame))) return;
   const crdt::StoreOptions& options = world_.store(from).options();
-  const auto sent = message_in(frame, {options.longest_ttl(), options.hash_seed});
+  const auto sent = message_in(frame, {options.hash_seed});
   if (!sent || !is_one_of<gossip::ReceivedRecords, gossip::ReceivedFetched, gossip::ReceivedHandover>(*sent))
     return;
   for (const crdt::Incoming& record : records_of(*sent)) {

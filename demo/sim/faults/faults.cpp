@@ -208,6 +208,7 @@ Faults Faults::swarm(std::uint64_t seed) {
   Faults f = drawn(seed);
   // Other choices go by the seed modulo 8, and production must meet each of them.
   if ((seed + seed / 8) % 4 == 2) configure_for_production(f);
+  f.is_retention_short = seed / 3 % 2 == 0 && f.max_ttl < 1h;
   return f;
 }
 
@@ -436,6 +437,7 @@ std::string Faults::describe() const {
   add("zone losses/min", zone_losses);
   add("long max_ttl ms", long_ttl.count());
   add("begins with the long max_ttl", begins_long);
+  add("short retention", is_retention_short);
   add("deploys/min", deploys);
   add("followers", followers);
   add("followers with fallback regions", std::min(guests, followers));

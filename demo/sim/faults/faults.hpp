@@ -46,7 +46,9 @@ struct Faults {
   /// If not 0, deploys move `max_ttl` between its value and this longer one, back and forth.
   Ms long_ttl{0};
   bool begins_long = false;  ///< The cluster begins with `long_ttl`.
-  unsigned zones = 0;        ///< The members of a region are dealt out to this many zones.
+  /// The nodes remember writes only for their longest `max_ttl`, so that a short run outlasts the retention.
+  bool is_retention_short = false;
+  unsigned zones = 0;  ///< The members of a region are dealt out to this many zones.
   Ms max_drift{500};
   Ms gossip_interval{1'000};
 

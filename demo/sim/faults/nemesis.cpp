@@ -177,8 +177,7 @@ void Nemesis::lose_zone() {
   }
 }
 
-/// The first deploy sets `other_max_ttl`, and each later one swaps the two values. A deploy begins only when
-/// the previous one has reached every node, as the manual requires.
+/// Each deploy changes `max_ttl` to its other value. It begins when the previous one has reached every node.
 void Nemesis::deploy_to_next_node() {
   std::vector<NodeId> left;
   for (NodeId node = 0; node < nodes(); ++node) {
@@ -190,13 +189,10 @@ void Nemesis::deploy_to_next_node() {
   }
   for (NodeId node = 0; node < nodes(); ++node) {
     NodeSpec spec = world_.spec(node);
-    Ms &own = spec.store.max_ttl, &other = spec.store.other_max_ttl;
-    if (other != Ms{0}) std::swap(own, other);
-    other = own == faults_.max_ttl ? faults_.long_ttl : faults_.max_ttl;
+    spec.store.max_ttl = spec.store.max_ttl == faults_.max_ttl ? faults_.long_ttl : faults_.max_ttl;
     world_.deploy(node, std::move(spec));
   }
-  const crdt::StoreOptions& old = world_.spec(0).store;
-  world_.happened(old.other_max_ttl == Ms{0} ? "a deploy sets other_max_ttl" : "a deploy changes max_ttl");
+  world_.happened("a deploy changes max_ttl");
 }
 
 void Nemesis::set_clock(NodeId node) {

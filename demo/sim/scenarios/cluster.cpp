@@ -45,6 +45,7 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.store.stub_age_min = f.stub_age_min;
   spec.store.reserve_bytes = f.reserve_bytes;
   spec.store.max_ttl = f.deploys != 0 && f.begins_long ? f.long_ttl : f.max_ttl;
+  if (f.is_retention_short) spec.store.retained_for = std::max(f.max_ttl, f.long_ttl);
   spec.store.max_drift = f.max_drift;
   if (f.zones != 0) spec.zone = 'z' + std::to_string(i / f.regions % f.zones);
   if (f.has_lists) spec.store.key_rules = ListUsers::lists();

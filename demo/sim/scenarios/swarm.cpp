@@ -23,6 +23,7 @@
 #include "demo/sim/scenarios/keys_in_use.hpp"
 #include "demo/sim/scenarios/lagging_database.hpp"
 #include "demo/sim/scenarios/late_joiner.hpp"
+#include "demo/sim/scenarios/months.hpp"
 #include "demo/sim/scenarios/outages.hpp"
 #include "demo/sim/scenarios/overflow.hpp"
 #include "demo/sim/scenarios/roaming.hpp"
@@ -81,6 +82,7 @@ constexpr auto scripts = std::to_array<Script>({
     {"sessions of roaming users checked", 2, 0, with_seed<check_roaming>},
     {"atomic calls checked beside short pauses", 1, 0, with_seed<check_short_pauses>},
     {"sessions checked after an overflow of the reserve", 2, 1, with_seed<check_overflow>},
+    {"entries checked after their first retention", 4, 2, with_seed<check_months>},
 });
 
 Tally tally_of(Cluster& cluster) {

@@ -177,7 +177,7 @@ class UnfitCheck {
   void mistype() {
     const NodeSpec right = world_.spec(sick());
     NodeSpec wrong = right;
-    wrong.store.max_ttl /= 2;
+    wrong.store.max_drift /= 2;
     redeploy(wrong);
     watch(40s, [this] {
       if (health_of(sick()).warm)

@@ -109,7 +109,7 @@ void FollowerWrites::sending(NodeId from, NodeId to, const Frame& frame) {
   if (!world_.follows(from) && (!forwarded_ || from != forwarded_->member || to != forwarded_->follower))
     return;
   const crdt::StoreOptions& options = world_.store(from).options();
-  const auto sent = message_in(frame, {options.longest_ttl(), options.hash_seed});
+  const auto sent = message_in(frame, {options.hash_seed});
   if (!sent) return;
   if (world_.follows(from)) return note_sent(from, &*sent);
   // A small store may forget a record at once, so the answer is the only sure sign of it.
@@ -179,7 +179,7 @@ void FollowerWrites::report(const crdt::Meta& meta) {
        .hash = meta.hash,
        .stamp = meta.stamp,
        .as_of = meta.as_of,
-       .ttl = Ms{meta.ttl_ms},
+       .ttl = meta.lifetime(),
        .deleted = meta.deleted,
        .id = forwarded_->call != nullptr ? forwarded_->call->write.id : world_.next_write_id(),
        .made_at = world_.now(),

@@ -123,7 +123,7 @@ class RunningLoad {
          .hash = world_.hash(key),
          .stamp = meta.stamp,
          .as_of = meta.as_of,
-         .ttl = Ms{meta.ttl_ms},
+         .ttl = meta.lifetime(),
          .deleted = meta.deleted,
          .id = has_value ? World::write_id(std::string{block->value()}) : world_.next_write_id(),
          .made_at = world_.now(),
@@ -138,7 +138,7 @@ class RunningLoad {
     crdt::Meta meta;
     meta.stamp = erase.stamp;
     meta.as_of = erase.as_of.is_zero() ? erase.stamp.hlc : erase.as_of;
-    meta.ttl_ms = static_cast<std::uint32_t>(process_.store.options().max_ttl.count());
+    meta.ttl_ms = crdt::encode_ttl(process_.store.options().cap().standard());
     meta.deleted = true;
     return meta;
   }

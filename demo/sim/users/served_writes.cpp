@@ -38,7 +38,7 @@ void ServedWrites::stepped(NodeId node) {
                          .hash = each.hash,
                          .stamp = held->meta.stamp,
                          .as_of = held->meta.as_of,
-                         .ttl = Ms{held->meta.ttl_ms},
+                         .ttl = held->meta.lifetime(),
                          .deleted = held->meta.deleted,
                          .id = each.id != 0 ? each.id : world_.next_write_id(),
                          .made_at = world_.now(),

@@ -32,7 +32,7 @@ bool reports_timeout(const Frame& last) {
 /// Returns how far a message may exceed a full window, because a caller waits for it.
 std::size_t allowance_of(const Frame& frame) {
   using namespace gossip;
-  const auto message = message_in(frame, {crdt::Ms::max(), 0});
+  const auto message = message_in(frame, {});
   if (!message) return 0;
   if (std::holds_alternative<Fetch>(*message)) return crdt::limits::link_request_bytes;
   const bool is_of_call = is_one_of<ReceivedDecideRequest, ReceivedDecideAnswer, Confirmation>(*message);

@@ -122,7 +122,6 @@ void World::start(NodeId id) {
   node.spec.store.placement_secret = std::to_underlying(origin);
   Options of_calls{.max_ttl = node.spec.store.max_ttl, .region = node.spec.region};
   of_calls.reach = static_cast<Reach>(options_.reach);
-  of_calls.other_max_ttl = node.spec.store.other_max_ttl;
   of_calls.follow = node.spec.follows;
   of_calls.copies = options_.copies;
   of_calls.serve_followers = node.spec.serves_followers;
@@ -138,6 +137,7 @@ void World::start(NodeId id) {
   options.seeds = node.spec.seeds;
   options.gossip_interval = options_.gossip_interval;
   options.copies = options_.copies;
+  options.watermarks_max = options_.watermarks_max;
   options.identity = node.spec.identity;
   options.serves_followers = node.spec.serves_followers;
   options.follows = node.spec.follows;
@@ -305,7 +305,7 @@ Stamp World::set(NodeId id, const std::string& key, Ms ttl, std::size_t bytes, c
 }
 
 void World::note_erase(NodeId id, const std::string& key, KeyHash erased, const crdt::Written& written) {
-  const Ms ttl = spec(id).store.max_ttl;
+  const Ms ttl = spec(id).store.cap().standard();
   note_write(id, {.key = key, .hash = erased, .ttl = ttl, .deleted = true, .id = ++last_write_}, written);
 }
 

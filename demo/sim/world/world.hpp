@@ -123,6 +123,7 @@ struct WorldOptions {
   std::size_t copies = 0;      ///< Members of a region that keep a key for the others; 0: all keep every key.
   gossip::RestartOptions restart = {};              ///< For the nodes that save snapshots.
   gossip::Reach reach = gossip::Reach::everywhere;  ///< Of every get, fetch and load.
+  std::size_t watermarks_max = gossip::EngineOptions{}.watermarks_max;
 };
 
 class World : private Hosts {

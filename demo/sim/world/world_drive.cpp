@@ -64,7 +64,7 @@ void World::receive(NodeId id, NodeId from, LinkId link, const Frame& frame) {
   std::optional<gossip::Decoded> decoded;
   const bool is_read = std::ranges::any_of(watchers_, [](const Watcher* w) { return w->reads_all(); });
   if (is_read || follows(id) || follows(from) || gossip::carries_registers(payload))
-    decoded = gossip::decode(payload, {node.spec.store.longest_ttl(), hash_seed_});
+    decoded = gossip::decode(payload, {hash_seed_});
   const auto* received = decoded ? std::get_if<gossip::Received>(&*decoded) : nullptr;
   const bool has_records = received && std::holds_alternative<gossip::ReceivedRecords>(*received);
   if (records_lost_ != 0 && has_records && random_.chance(records_lost_)) return;
@@ -84,7 +84,7 @@ void World::release_held(NodeId id, LinkId link, std::span<const std::byte> payl
   auto bytes = std::make_shared<std::vector<std::byte>>(crdt::limits::frame_header_bytes);
   bytes->append_range(payload);
   const Frame frame = std::move(bytes);
-  const auto message = message_in(frame, {spec(id).store.longest_ttl(), hash_seed_});
+  const auto message = message_in(frame, {hash_seed_});
   const NodeId from = network_.peer(id, link).value();
   is_on_second_link_ = false;
   for (Watcher* w : watchers_of(id, from)) w->delivering(id, from, &message.value(), frame);
@@ -167,7 +167,9 @@ void World::keep_up(NodeId id) {
     update_members_file(id);
     for (Watcher* w : watchers_of(id)) w->stepped(id);
   }
-  while_up(id, options_.sweep_every, [this, id] { keep_up(id); });
+  // A pause of days would otherwise take millions of events.
+  const Us asleep_for = node.paused_until - now();
+  while_up(id, asleep_for > 1h ? asleep_for : options_.sweep_every, [this, id] { keep_up(id); });
 }
 
 void World::wake(NodeId id) {

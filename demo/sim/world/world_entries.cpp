@@ -6,7 +6,8 @@ namespace geolru::sim {
 void World::set_entry(NodeId id, const std::string& key, Ms ttl, std::size_t bytes,
                       const crdt::EntryOptions& entry) {
   const std::uint64_t write = ++last_write_;
-  const crdt::EntryPlan plan{entry, Ms::zero(), ttl, spec(id).store.longest_ttl()};
+  ttl = std::clamp(spec(id).store.max_ttl - entry.stale_for, Ms{1}, ttl);  // As the library does.
+  const crdt::EntryPlan plan{entry, Ms::zero(), ttl};
   const auto written = store(id).set(key, value(write, bytes, {}), ttl, wall(id), entry);
   note_write(id,
              {.key = key,

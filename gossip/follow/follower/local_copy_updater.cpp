@@ -74,7 +74,8 @@ void LocalCopyUpdater::on_update(Now now, const FollowerUpdate& update, std::opt
   for (const auto& [origin, watermark] : update.watermarks)
     cluster_.watermarks.advance(origin, watermark, now.steady, now.wall - suspect_at(watermark.ms()));
   review_lost_host(now);
-  const WallMs horizon = now.wall - store_.options().retention();
+  const WallMs horizon =
+      std::max(now.wall - store_.options().retention(), cluster_.watermarks.of(Origin::all).ms());
   cluster_.watermarks.forget_before(horizon);
   for (Stamps* const stamps : {&seen_, &applied_})
     std::erase_if(*stamps, [&](const auto& row) { return row.second.ms() < horizon; });

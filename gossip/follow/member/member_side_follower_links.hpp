@@ -29,7 +29,7 @@ class MemberSideFollowerLinks : Component {
     Origin origin{};
     EscapedLogText name;  ///< With its address, for the log.
     std::string bare_name;
-    Ms longest_ttl{};                  ///< The follower rejects a record with a longer TTL.
+    std::optional<Ms> longest_ttl;     ///< See Hello::longest_ttl().
     SteadyMs heard_at{}, framed_at{};  ///< When the last byte and the last whole message arrived.
     SteadyMs told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;
@@ -98,6 +98,10 @@ class MemberSideFollowerLinks : Component {
   void settle(Now now);
 
   [[nodiscard]] bool empty() const { return followers_.empty(); }
+  [[nodiscard]] bool has_old_follower() const {
+    return std::ranges::any_of(followers_,
+                               [](const auto& row) { return row.second.longest_ttl.has_value(); });
+  }
   /// Returns true if another large value leaves the unsent bytes of all links well below their limit.
   [[nodiscard]] bool has_room_for_large_value() const;
   [[nodiscard]] std::size_t attached() const;

@@ -26,9 +26,8 @@ bool ResentFollowerWriteMerger::merge_answered(Now now, const crdt::Incoming& re
   if (record.has_value && store_.has_rule(record.key) && meta.as_of <= forgotten_for(record)) {
     crdt::Incoming set = record;
     set.meta.as_of = meta.stamp.hlc;
-    if (!store_.options().max_ttls().is_unlimited(Ms{meta.ttl_ms}))
-      set.meta.ttl_ms =
-          static_cast<std::uint32_t>(std::max(meta.expires() - meta.stamp.hlc.ms(), Ms{1}).count());
+    if (const WallMs from = meta.stamp.hlc.ms(); !store_.cap().is_unlimited(meta.lifetime()))
+      set.meta.ttl_ms = crdt::encode_ttl(from, std::max(meta.expires() - from, Ms{1}));
     return write_unanswered(now, set, Origin::none, notices);
   }
   const auto admitted = store_.clock().admit(meta.stamp.hlc, now.wall);
@@ -72,9 +71,9 @@ bool ResentFollowerWriteMerger::has_stub_of_call(Now now, const crdt::Incoming& 
 bool ResentFollowerWriteMerger::write_unanswered(Now now, crdt::Incoming set, Origin sent_to,
                                                  Notices& notices) {
   crdt::Meta& meta = set.meta;
-  const Ms max_ttl = store_.options().max_ttl;
+  const crdt::TtlCap cap = store_.options().cap();
   if (!store_.clock().admit(meta.as_of, now.wall)) return false;
-  if (meta.as_of.ms() + store_.options().longest_ttl() <= store_.clock().now(now.wall)) return true;
+  if (meta.as_of.ms() + cap.span() <= store_.clock().now(now.wall)) return true;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
   const bool has_rule = set.has_value && store_.has_rule(set.key);
   // The sets of a key with a rule compete as of earlier times, so only their stamps show their order.
@@ -91,11 +90,11 @@ bool ResentFollowerWriteMerger::write_unanswered(Now now, crdt::Incoming set, Or
     meta.as_of = crdt::load_time_after(held_at);
   }
   if (has_rule && may_store(now, set, held, forgotten_for(set))) {
-    const crdt::EntryOptions entry = crdt::options_of(crdt::Attributes{set.attributes}, Ms{meta.ttl_ms});
+    const crdt::EntryOptions entry = crdt::options_of(crdt::Attributes{set.attributes}, meta.lifetime());
     const crdt::Operation operation{.key = set.key,
                                     .action = crdt::Operation::Action::set,
                                     .value = set.value,
-                                    .ttl = std::max(Ms{meta.ttl_ms} - entry.stale_for, Ms{1}),
+                                    .ttl = std::max(meta.lifetime() - entry.stale_for, Ms{1}),
                                     .entry = entry};
     const crdt::Decision made =
         store_.execute(operation, {.lacks_nothing = true, .made_at = meta.as_of}, now.wall);
@@ -113,8 +112,8 @@ bool ResentFollowerWriteMerger::write_unanswered(Now now, crdt::Incoming set, Or
     crdt::ApplyRules rules = replica_.rules_for_follower();
     rules.provenance = crdt::Provenance::written;
     if (!may_store(now, set, held, rules.unsafe_for(set, store_.options().key_rules))) {
-      // The stub removes older values. It lasts for `max_ttl`, so that readers go on asking for a later one.
-      set = {.meta = {meta.hash, meta.stamp, meta.as_of, static_cast<std::uint32_t>(max_ttl.count())}};
+      // The stub removes older values. It lasts long, so that readers go on asking for a later one.
+      set = {.meta = {meta.hash, meta.stamp, meta.as_of, crdt::encode_ttl(meta.as_of.ms(), cap.longest())}};
       rules.unsafe_up_to = meta.stamp.hlc;
       if (may_be_kept) replica_.kept_losses().on_repetition(now);
     }

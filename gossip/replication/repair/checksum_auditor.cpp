@@ -48,8 +48,8 @@ void ChecksumAuditor::begin(Now now, Scan scan) {
 /// margin below this node's watermarks for all live origins, so that the peer has those writes too.
 std::optional<crdt::AuditRange> ChecksumAuditor::settled_range(Now now, const Link& link) {
   const WallMs hybrid = store_.clock().now(now.wall);
-  // A node may have copied its stubs from a peer with the shorter `max_ttl`, and then lacks the older ones.
-  const Ms kept_for = std::min(store_.options().max_ttls().shortest(), link.peer().max_ttls().shortest());
+  // A node may have copied its stubs from a peer of release 0.9, or retired their writers, and then lacks older ones.
+  const Ms kept_for = std::min(store_.options().cap().standard(), link.peer().max_ttl);
   const WallMs forgotten = hybrid - kept_for + timing::rows_linger;
   crdt::AuditRange range{.above = Hlc::at(forgotten), .up_to = Hlc::at(hybrid)};
   for (const Stamps* known : {&replica_.gc_horizons(), &link.progress.gc_horizons()}) {
@@ -65,8 +65,7 @@ std::optional<crdt::AuditRange> ChecksumAuditor::settled_range(Now now, const Li
 
 /// Returns true if this node has received all live origins' writes in `range`, and dropped no stub in it.
 bool ChecksumAuditor::may_compare(Now now, const crdt::AuditRange& range) {
-  const Ms kept_for = store_.options().max_ttls().shortest() + 2 * store_.options().max_drift;
-  if (store_.clock().now(now.wall) - kept_for >= range.above.ms()) return false;
+  if (store_.clock().now(now.wall) - store_.options().patience() >= range.above.ms()) return false;
   const auto forgot = [&](const auto& row) { return row.second > range.above; };
   if (std::ranges::any_of(replica_.gc_horizons(), forgot)) return false;
   return std::ranges::none_of(watermarks_.all(), [&](const auto& row) {

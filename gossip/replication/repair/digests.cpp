@@ -75,6 +75,7 @@ bool DigestExchange::on_digest(Now now, Link& link, const Digest& digest) {
   if (digest.begins != 0 && link.streams.in() != Link::In::requested) state.was_pushed_to = true;
   if (state.has_sent) state.hello_origins.reset();
   link.progress.on_digest(digest);
+  replica_.note_expired_at(now, link);
   cluster_.absent_peers.inherit(digest.absent, AbsentPeers::From::digest);
   snapshot_confirmation_.on_digest(now, link, digest.restore_status);
   return true;

@@ -68,7 +68,8 @@ void PostPartitionRowEraser::watch(Now now) {
     if (has_written_while_lost(members, name, loss)) news_at_ = time;
   }
   std::erase_if(losses_, [&](const auto& row) {
-    return time - row.second.since > store_.options().retention() && !regions.contains(row.first);
+    return time - row.second.since > store_.options().cap().reach() + 2 * store_.options().max_drift &&
+           !regions.contains(row.first);
   });
   for (const auto& [origin, stamp] : replica_.take_late_writes()) {
     if (stamp > crdt::find_stamp(known_at_loss_, origin)) news_at_ = time;
@@ -159,7 +160,7 @@ void PostPartitionRowEraser::erase_if_suspect(Now now, std::string_view key) {
   const Hlc as_of = crdt::load_time_after(held->meta.as_of);
   store_.clock().lift(as_of);
   const Hlc stamp = store_.clock().tick(now.wall);
-  const auto ttl_ms = static_cast<std::uint32_t>(store_.options().max_ttl.count());
+  const std::uint32_t ttl_ms = crdt::encode_ttl(store_.options().cap().standard());
   static_cast<void>(replica_.apply(now,
                                    {.meta = {held->meta.hash, {stamp, store_.self()}, as_of, ttl_ms, true}},
                                    store_.clock().admit(stamp, stamp.ms()).value(),

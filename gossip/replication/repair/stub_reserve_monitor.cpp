@@ -45,9 +45,9 @@ void StubReserveMonitor::estimate_tolerance(const Sample& sample, std::size_t st
   const double decay = std::exp(-elapsed_ms / rate_window_ms);
   new_keys_ = new_keys_ * decay + sample.keys - last->keys;
   window_ms_ = window_ms_ * decay + elapsed_ms;
-  // Stubs end with their retention, so memory that lasts for so long lasts for ever.
+  // Older stubs protect no entry that is not far, so memory that lasts for so long lasts for ever.
   const double key_ms = static_cast<double>(stub_bytes) / bytes_per_new_key * window_ms_;
-  const bool is_limited = key_ms < new_keys_ * static_cast<double>(store_.options().retention().count());
+  const bool is_limited = key_ms < new_keys_ * static_cast<double>(store_.options().cap().reach().count());
   partition_tolerance_ = is_limited ? Ms{std::llround(key_ms / new_keys_)} : limits::ttl_max;
 }
 

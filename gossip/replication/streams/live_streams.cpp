@@ -85,8 +85,7 @@ void LiveStreams::send_batch(Now now, Link& link, Batch& batch) {
   std::vector<crdt::Outgoing>& records = is_whole ? batch.records : batch.for_full;
   // The links that share a batch are all near or all far, so only a peer that understands less needs a
   // frame of its own.
-  const bool needs_own = link.peer().max_ttls().longest() < store_.options().longest_ttl() ||
-                         has_withheld_values(records, link.peer().version);
+  const bool needs_own = link.peer().longest_ttl() || has_withheld_values(records, link.peer().version);
   if (needs_own)
     return writer_.send_frame(now, link, outbox_.encode_for(link, Records{.records = records}), records);
   Frame& frame = is_whole ? batch.frame : batch.frame_for_full;

@@ -24,9 +24,9 @@ struct TouchOptions {
   /// so that a busy session is seldom replicated. From 0 to 1.
   double slack = 1.0 / 16;
 
-  /// Without this, an entry ends at most `Options::max_ttl` after its value was set. With it, the entry can
-  /// always reach `max_ttl` / 2 from now. The price is that the call may undo an erase which takes longer
-  /// than `max_ttl` / 2 to arrive, as in a long partition.
+  /// Without this, a TTL of up to 49 days ends the entry at most 49 days after its value was set. With it, the entry
+  /// can always reach half of that time from now. The price is that the call may undo an erase which takes longer than
+  /// that half to arrive, as in a long partition. `Options::max_ttl` replaces the 49 days if it is set.
   ///
   /// It can also undo a concurrent change that has a shorter TTL or keeps the expiry, such as an HSET in
   /// another region. Give all calls the same TTL, and send EXPIRE in one pipeline or script with each HSET.
@@ -60,7 +60,7 @@ struct AtomicOptions {
   bool renews = false;
 
   /// Like `renews`, for callers that must get nearly any TTL that they ask for. The entry can reach 15/16 of
-  /// `max_ttl` from now, and the call may undo an erase that takes longer than `max_ttl` / 16 to arrive. A
+  /// those 49 days from now, and the call may undo an erase that takes longer than the other 1/16 to arrive. A
   /// TTL of up to `Options::max_drift`, which otherwise cannot be lengthened, is lengthened by an ordinary
   /// `set`.
   ///

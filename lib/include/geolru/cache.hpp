@@ -111,8 +111,8 @@ class GEOLRU_API Cache {
   ///   - With `stale_if_error`, the call returns the expired value instead of an exception, and instead of
   ///     waiting past `wait_at_most` for a loader of this node or another.
   ///   - With `verify_share`, some hits also run the loader, to check that the cached value is still right.
-  ///   - The TTL counts from the return of the loader. The entry expires at most `max_ttl` after the time as
-  ///     of which it competes with writes.
+  ///   - The TTL counts from the return of the loader. The entry expires at most 49 days, or `max_ttl`, after the
+  ///     time as of which it competes with writes.
   ///
   /// A loaded value loses to every set, erase or clear that had not reached this node when the loader began,
   /// also after a partition. If the write came before the loader returned, the value is not stored; the
@@ -601,7 +601,7 @@ class GEOLRU_API Cache {
   /// Windows begin at multiples of `window` since 1970. The sum has all of this region's counts and those
   /// that have arrived from other regions, for which the call never waits. `get`, `erase`, `scan` and `watch`
   /// do not see counters: read one by adding 0, and reset it with `erase_tag(name)`. Throws
-  /// std::invalid_argument unless `window` is positive and at most `Options::max_ttl`.
+  /// std::invalid_argument unless `window` is positive, and at most 49 days and `Options::max_ttl`.
   std::optional<std::int64_t> count(std::string_view name, std::int64_t amount,
                                     std::chrono::milliseconds window, const AtomicOptions& options = {});
 
@@ -726,6 +726,10 @@ class GEOLRU_API Cache {
   /// Returns whether `entry` is unexpired and still the latest write of its key on this node. `entry` must
   /// come from this cache. An evicted entry stays current as long as this node remembers the key's version.
   [[nodiscard]] bool is_current(const FetchedEntry& entry) const;
+
+  /// Returns the cap on the TTLs of this node's writes, or `no_expiry`. That is `Options::max_ttl`, except that a
+  /// member's cap is 24 hours while its cluster has a node of release 0.9.
+  [[nodiscard]] std::chrono::milliseconds max_ttl() const;
 
   /// Returns true from a stall of this node until it has caught up, which usually takes one round trip.
   /// Meanwhile it may lack confirmed writes. Checked fetches and atomic calls wait by themselves. Takes no lock.

@@ -12,7 +12,7 @@ struct Problem {
   /// A stable word for alerts. Later versions may add more.
   ///   - `seed_unreachable`: the node has no link, and a seed does not resolve or answer. Or a seed has not
   ///     been reached for 30 s, and belongs to no known member.
-  ///   - `refused`: a handshake failed for another cluster name, version, `max_ttl`, `max_drift`, secret or
+  ///   - `refused`: a handshake failed for another cluster name, version, `max_drift`, secret or
   ///     certificate. A follower also reports it if its seeds have never named a member that could take it.
   ///   - `clock`: this node's clock, or that of a linked node, is wrong.
   ///   - `region_behind`: the writes of another region have been missing for 10 s or more.

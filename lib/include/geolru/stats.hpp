@@ -62,7 +62,7 @@ struct Staleness {
   std::chrono::milliseconds age{};
   /// Like `age`, but it also covers members that are unreachable, so every write of the region that is older
   /// is known here. A member stops counting when it leaves, when a newer process holds its address, or after
-  /// `max_ttl`. So after a crash this keeps growing, unless the member's address is used again.
+  /// 24 hours or `max_ttl`. So after a crash this keeps growing, unless the member's address is used again.
   std::chrono::milliseconds age_of_all{};
 };
 

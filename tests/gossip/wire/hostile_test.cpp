@@ -62,7 +62,6 @@ bool within(const ReceivedRecords& records, const Words& words) {
   for (const crdt::Incoming& record : records.records) {
     const crdt::Meta& meta = record.meta;
     if (meta.stamp.origin == Origin::none || meta.as_of > meta.stamp.hlc) return false;
-    if (Ms{meta.ttl_ms} > samples::rules.max_ttl) return false;
     if (record.has_value ? meta.deleted : meta.hash == crdt::clear_hash && !meta.deleted) return false;
     if (record.key.size() > limits::key_bytes_max || record.value.size() > limits::value_bytes_max)
       return false;
@@ -351,8 +350,7 @@ TEST_CASE("hostile: a record breaks no rule of registers", "[wire]") {
   CHECK(with([](auto&) {}).empty());
   CHECK(with([](auto& record) { record.meta.as_of = Hlc{record.meta.stamp.hlc.raw + 1}; }) ==
         "an as-of later than its stamp");
-  CHECK(with([](auto& record) { record.meta.ttl_ms = 86'400'001; }) == "a TTL above the cluster's");
-  CHECK(with([](auto& record) { record.meta.ttl_ms = 86'400'000; }).empty());
+  CHECK(with([](auto& record) { record.meta.ttl_ms = crdt::no_expiry_code; }).empty());
   CHECK(with([](auto& record) { record = samples::stub(record.meta.stamp, 0); }) ==
         "a clear() that deletes nothing");
   CHECK(with([](auto& record) { record = samples::deletion(record.meta.stamp, 0); }).empty());
@@ -409,7 +407,9 @@ TEST_CASE("hostile: a message may not point to the same bytes again and again", 
 
 TEST_CASE("hostile: a packed message unfolds to little more than it is, and is followed by nothing",
           "[wire]") {
-  Words words = sent_words(samples::hello());
+  Hello padded = samples::hello();
+  while (sent_words(padded).back() >> 48 != 0) padded.name += 'x';
+  Words words = sent_words(padded);
   words.back() |= std::uint64_t{1} << 56;
   CHECK(reason(words) != "");
   words = sent_words(samples::hello());

@@ -14,8 +14,7 @@
 namespace geolru::gossip::samples {
 
 inline constexpr std::uint64_t hash_seed = 7;
-inline constexpr DecodeRules rules{
-    .max_ttl = std::chrono::hours{24}, .hash_seed = hash_seed, .takes_marks = true};
+inline constexpr DecodeRules rules{.hash_seed = hash_seed, .takes_marks = true};
 inline constexpr std::uint32_t ttl_ms = 600'000;
 
 inline Hlc hlc(std::uint64_t n) { return Hlc{(std::uint64_t{1'700'000'000'000} << 16) + n}; }
