@@ -54,35 +54,25 @@ Checker::Tellers Checker::tellers() const {
     } else {
       tellers.nodes.push_back(node);
       tellers.gc_horizons.push_back(world_.store(node).gc_horizons());
-      crdt::Stamps& told = tellers.told_up_to.emplace_back(world_.store(node).kept_horizons());
-      gossip::learn_stamps(told, world_.engine(node).watermarks());
     }
   }
   return tellers;
 }
 
-/// Of those that some teller holds, or held what superseded it, or has forgotten. If a write was forgotten above every
-/// watermark and kept horizon, then it and the writes that it has beaten count only if they are held or announced.
+/// Of those that some teller holds, or held what superseded it, or has forgotten.
 const Write* Checker::newest_told(const Tellers& tellers, KeyHash key) const {
+  if (tellers.are_all) return history_.newest(key);
   const auto newest_held = [&](KeyHash hash) {
     Version newest;
     for (const NodeId node : tellers.nodes) newest = std::max(newest, world_.version_at(node, hash));
     return newest;
   };
   const Version own = newest_held(key), cleared = newest_held(crdt::clear_hash);
-  const auto any_covers = [](const std::vector<crdt::Stamps>& all, const Write& write) {
-    return std::ranges::any_of(all, [&](const crdt::Stamps& stamps) {
-      return crdt::find_stamp(stamps, write.stamp.origin) >= write.stamp.hlc;
-    });
-  };
-  const Write* const hidden = history_.newest(key, [&](const Write& write) {
-    return any_covers(tellers.gc_horizons, write) && !any_covers(tellers.told_up_to, write);
-  });
   return history_.newest(key, [&](const Write& write) {
-    if (write.version() <= (write.is_clear() ? cleared : own)) return true;
-    const bool is_hidden = hidden != nullptr && write.version() <= hidden->version();
-    if (is_hidden && !any_covers(tellers.told_up_to, write)) return false;
-    return tellers.are_all || any_covers(tellers.gc_horizons, write);
+    return write.version() <= (write.is_clear() ? cleared : own) ||
+           std::ranges::any_of(tellers.gc_horizons, [&](const crdt::Stamps& gc_horizons) {
+             return crdt::find_stamp(gc_horizons, write.stamp.origin) >= write.stamp.hlc;
+           });
   });
 }
 
@@ -102,7 +92,8 @@ std::optional<std::string> Checker::unheard(NodeId node, KeyHash key, const Writ
   const auto& options = store.options();
   const WallMs kept_until = newest->stamp.hlc.ms() + options.retention();
   if (kept_until <= store.clock().now(world_.wall(node))) return std::nullopt;
-  if (crdt::find_stamp(store.gc_horizons(), newest->stamp.origin) >= newest->stamp.hlc) return std::nullopt;
+  for (const crdt::Origin origin : {newest->stamp.origin, gossip::alias_of(newest->stamp.origin)})
+    if (crdt::find_stamp(store.gc_horizons(), origin) >= newest->stamp.hlc) return std::nullopt;
   // An outlier may have overwritten it by what it tells nobody, and have forgotten that since.
   const Write* known = history_.newest(
       key, [&](const Write& write) { return write.version() <= newest->version() || knows(node, write); });

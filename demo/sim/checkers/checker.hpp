@@ -134,7 +134,6 @@ class Checker final : public Watcher {
   struct Tellers {
     std::vector<NodeId> nodes;
     std::vector<crdt::Stamps> gc_horizons;  // of each
-    std::vector<crdt::Stamps> told_up_to;   // The watermarks of each, raised to its kept horizons.
     bool are_all = true;                    // There is no outlier.
   };
   [[nodiscard]] Tellers tellers() const;
