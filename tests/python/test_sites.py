@@ -151,7 +151,39 @@ def test_workers_and_commands_keep_each_others_snapshot(start: Start, tmp_path: 
         process = start(framework, workers=workers, options=options)
         assert process.ask(f"cache.get('run'), cache.set('run', {run + 1})")[0] == (run or None)
         process.stop()
-    assert WARNING in (tmp_path / "log").read_text()
+    assert WARNING not in (tmp_path / "log").read_text()
+
+
+def test_workers_with_a_snapshot_dir_share_and_the_last_one_saves(start: Start,
+                                                                  tmp_path: pathlib.Path) -> None:
+    options = {"snapshot_dir": str(tmp_path / "snapshots")}
+    first, last = (start("django", workers=2, options=options) for _ in range(2))
+    assert shares_with(first, last) and start("django", options=options).role() == "follower"
+    first.ask("cache.set_many({'price': 3, 'role': 'admin', 'stock': 7})")
+    first.stop()
+    last.ask("cache.delete('role')")
+    last.stop()
+    command = start("django", options=options)
+    assert command.ask("cache.delete('stock')")
+    command.stop()
+    for worker in [start("django", workers=2, options=options) for _ in range(2)]:
+        assert worker.ask("cache.get_many(['price', 'role', 'stock'])") == {"price": 3}
+
+
+def test_a_worker_that_has_just_started_inherits_the_cache(start: Start, tmp_path: pathlib.Path) -> None:
+    options = {"snapshot_dir": str(tmp_path / "snapshots")}
+    old, crashed = (start("django", workers=2, options=options) for _ in range(2))
+    assert shares_with(old, crashed)
+    old.ask("cache.set_many({f'page {number}': 'p' * 1000 for number in range(5000)})")
+    crashed.kill()
+    for _ in range(2):
+        new = start("django", workers=2, options=options)
+        assert new.role() == "member" and new.ask("cache.cache.stats().capacity_bytes")
+        old.stop()
+        old = new
+    old.stop()
+    last = start("django", workers=2, options=options)
+    assert last.ask("len(cache.get_many([f'page {number}' for number in range(5000)]))") == 5000
 
 
 def test_two_flask_applications_of_a_site_keep_their_pages_apart(start: Start) -> None:

@@ -81,7 +81,7 @@ def _check_port(address: str) -> None:
 
 def _open(has_parent: bool) -> Cache:
     cache = Cache.from_env(codec="raw")
-    cache._prefers_newest_snapshot = True
+    cache._snapshots = _snapshots.Directories(prefers_newest=True)
     try:
         return cache.__enter__()
     except OSError as error:

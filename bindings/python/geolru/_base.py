@@ -8,6 +8,7 @@ from . import _codecs, _core, _errors, _options, _process, _warnings
 from ._decorator._typed import Typed
 from ._options import Key
 from ._replica import Log, Replica
+from ._snapshots import Directories
 from ._watch import Subscription
 
 K = TypeVar("K", bound=Key)
@@ -37,8 +38,8 @@ class Use:
 class Base(_core.Reader):
     _reads_environment = False
     _url: str | None = None  # Set if the cache was made from one, and so does not use gunicorn's member.
-    # Only for a process with one cache. Several find their own snapshots by the order in which they open.
-    _prefers_newest_snapshot = False
+    # By default, the caches of a process find their own snapshots by the order in which they open.
+    _snapshots = Directories()
 
     def _configure(self, codec: str | _codecs.Codec, loader: Callable[[Any], Any] | None, log: Log | None,
                    options: Mapping[str, Any]) -> None:
@@ -90,8 +91,8 @@ class Base(_core.Reader):
         """Needs the process's lock. A local cache keeps its node, which has the only copy of its entries."""
         replica = previous = self._opened()
         if not replica or replica.has_cluster:
-            self._replica = replica = Replica(self._options, self._codec, self._log, is_closed,
-                                              self._prefers_newest_snapshot)
+            replica = Replica(self._options, self._codec, self._log, is_closed, self._snapshots)
+            self._replica = replica
             replica.process.close_at_exit(self)
             if previous:
                 previous.node.retire()

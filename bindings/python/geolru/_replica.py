@@ -88,7 +88,7 @@ _FOLLOWER = Role(joins=False, is_ready_alone=False, writes_wait=True, has_own_en
 
 class Replica:
     def __init__(self, options: _core.Options, codec: Codec, log: Log, is_closed: bool,
-                 prefers_newest_snapshot: bool, node: _core.Node | None = None) -> None:
+                 snapshots: _snapshots.Directories, node: _core.Node | None = None) -> None:
         """Opens a node with `options`, unless `node` is given."""
         self.process = _process.current()
         self.codec = codec
@@ -112,9 +112,9 @@ class Replica:
         self.has_threads = not _process.is_uwsgi_master()
         mailbox = self.process.log.mailbox if self.has_threads else None
         open_node = functools.partial(options.open, mailbox, functools.partial(log_line, log), is_closed)
-        snapshots = b"" if is_closed else summary["snapshot_dir"]
-        self.node = node or (_snapshots.open_in_free_directory(open_node, snapshots, prefers_newest_snapshot)
-                             if snapshots else open_node(b""))
+        directory = b"" if is_closed else summary["snapshot_dir"]
+        self._snapshots = snapshots
+        self.node = node or (snapshots.open(open_node, directory) if directory else open_node(b""))
         if is_closed and self.has_cluster:
             self.node.close()
         self.outage = Outage(self.node)
@@ -130,7 +130,7 @@ class Replica:
         deadline = time.monotonic() + self.role.refresh_wait
         while self.refreshes and time.monotonic() < deadline:
             time.sleep(_POLL)
-        self.node.close()
+        self._snapshots.close(self.node)
         self.process.log.flush(timeout=1)
 
     def discard(self, key: Key) -> None:

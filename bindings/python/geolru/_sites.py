@@ -14,6 +14,7 @@ from typing import Any
 from . import _core, _options, _servers, _unshared
 from ._cache import Cache
 from ._replica import Replica
+from ._site_snapshot import SiteSnapshot
 
 # Not the usual 7400, since a server that listens there on all interfaces holds that port at every address.
 _PORT = 7399
@@ -37,6 +38,9 @@ class Site:
 
     def secret(self) -> str:
         return self._digest("secret").hex()
+
+    def folder(self, cache_name: str) -> str:
+        return self._digest(f"folder {cache_name}")[:8].hex()
 
     def host(self, cache_name: str = "") -> str:
         """No part is 0, which avoids the addresses in common use, such as 127.0.0.53 and 127.0.1.1."""
@@ -83,15 +87,24 @@ class SiteCache(Cache):
 
     def _join_workers(self, site: Site, name: str) -> None:
         """Without `listen`, workers are the members. Other processes follow them, or else stay local."""
-        # Local caches and members discard each other's snapshots, so a directory must not serve both.
-        if self._options.summary()["snapshot_dir"]:
-            return
         host, workers = site.host(name), _servers.worker_count()
-        if workers <= 1 and not _answers(host):
+        directory = self._options.summary()["snapshot_dir"]
+        snapshot = SiteSnapshot(directory, site.folder(name), workers > 0) if directory else None
+        if snapshot and not (workers > 1 or snapshot.exists()):
+            snapshot = None
+        # While no worker runs, a command opens their snapshot, or they would later serve what it has erased.
+        is_member = workers > 0 or bool(snapshot and not snapshot.has_worker())
+        if not (workers > 1 or (snapshot and is_member) or _answers(host)):
             return
         self._meet_at(f"{host}:{_PORT}", site)
         # A server's only worker must not follow, since the members may be the workers that it replaces.
-        self._options.set("serve_followers" if workers else "follow", "true")
+        self._options.set("serve_followers" if is_member else "follow", "true")
+        if snapshot and is_member:
+            self._snapshots = snapshot
+            # No member can have run since the last one saved, so the snapshot need not await a crashed one.
+            self._options.set("serve_unconfirmed_snapshot", "true")
+            if not _answers(host):
+                self._options.set("connect_timeout", "1s")
         self._has_own_cluster = True
         self._name_among_workers = name if workers > 1 else None
 

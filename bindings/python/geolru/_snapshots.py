@@ -38,6 +38,26 @@ def open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: byt
     raise OSError(errno.EBUSY, f"geolru: {_NODES_MAX} running nodes already use this snapshot_dir", parent)
 
 
+class Directories:
+    """Decides where a cache's node finds its snapshot, and whether it saves one."""
+
+    def __init__(self, prefers_newest: bool = False) -> None:
+        self._prefers_newest = prefers_newest
+
+    def open(self, open_node: Callable[[bytes], _core.Node], parent: bytes) -> _core.Node:
+        return open_in_free_directory(open_node, parent, self._prefers_newest)
+
+    def close(self, node: _core.Node) -> None:
+        node.close()
+
+
+def move_first_snapshot(parent: bytes, directory: bytes) -> None:
+    """Renames the lowest subdirectory that has a snapshot. A running node has deleted its own."""
+    for number in sorted(map(int, filter(bytes.isdigit, os.listdir(parent)))):
+        if _written_at(path := os.path.join(parent, b"%d" % number), b"snapshot"):
+            return os.rename(path, directory)
+
+
 def give_to_user(path: str, user: int, group: int) -> None:
     """Called by root. Creates the directory, and gives the user those parts of it that only caches use.
 

@@ -15,7 +15,7 @@ class _RegionCache(Cache):
 
     def _adopt(self, options: _core.Options, node: _core.Node) -> None:
         self._options = options
-        self._replica = Replica(options, self._codec, self._log, False, False, node)
+        self._replica = Replica(options, self._codec, self._log, False, self._snapshots, node)
         self._replica.process.close_at_exit(self)
         # The cluster counts as a `with` block, so an inner block or a lifespan leaves the cache open.
         self._use().blocks += 1

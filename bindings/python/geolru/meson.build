@@ -11,8 +11,9 @@ modules = ['__init__.py', '__main__.py', '_atomic.py', '_backend.py', '_base.py'
   '_core.pyi', '_decisions.py', '_django_settings.py', '_envelope.py', '_errors.py', '_interpreter.py', '_loading.py',
   '_markers.py', '_member.py', '_methods.py', '_namespaces.py', '_objects.py', '_options.py', '_outage.py',
   '_process.py', '_protocols.py', '_reading.py', '_records.py', '_replica.py', '_servers.py', '_signature.py',
-  '_sites.py', '_snapshots.py', '_succession.py', '_test_cluster.py', '_unshared.py', '_warnings.py', '_watch.py',
-  '_workers.py', 'asgi.py', 'django.py', 'django_sessions.py', 'dogpile.py', 'flask.py', 'gunicorn.py', 'py.typed']
+  '_site_snapshot.py', '_sites.py', '_snapshots.py', '_succession.py', '_test_cluster.py', '_unshared.py',
+  '_warnings.py', '_watch.py', '_workers.py', 'asgi.py', 'django.py', 'django_sessions.py', 'dogpile.py', 'flask.py',
+  'gunicorn.py', 'py.typed']
 python.install_sources(modules, subdir : 'geolru')
 foreach name : modules
   python_files += fs.copyfile(name)
