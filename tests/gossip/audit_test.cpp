@@ -185,7 +185,7 @@ TEST_CASE("audit: of what a peer lists only what was closed over and is not held
         {.hash = b.store->hash(key), .stamp = {when, origin}, .as_of = when, .ttl_ms = 3'600'000}, {}};
   };
   const Hlc now = Hlc::at(wires.wall(b));
-  const Hlc long_ago = Hlc::at(wires.wall(b) - 2 * hour);
+  const Hlc long_ago = Hlc::at(wires.wall(b) - b.store->options().retention() - hour);
   wires.say(stranger, Digest{});
   wires.say(stranger, Heartbeat{.stream = 1, .complete = true, .watermarks = {{Origin{77}, now}}});
   Versions versions{.range = {.up_to = now}, .parts = {0}};

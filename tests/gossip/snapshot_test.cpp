@@ -197,7 +197,8 @@ TEST_CASE("snapshot: a flush that release 0.7 wrote still applies, with the true
   before.set("session", "kept", 1h, saved_at - 3s, tagged_with(before, "geolru:db2"));
   before.erase_tag(crdt::database_zero, saved_at - 2s);
   before.set("later", "new", 1h, saved_at - 1s, {.is_hash = version == 2});
-  const SavedState state = state_of(before);
+  SavedState state = state_of(before);
+  state.knew_old_node = true;  // The older formats imply it.
   const std::string today = snapshot_of(before, state);
   const std::string file = is_recorded ? sample(std::to_string(version) + "_flush", today) : today;
 
@@ -223,7 +224,7 @@ TEST_CASE("snapshot: either flag of release 0.7 for an outrun peer rules a late 
   write_every_kind(before);
   if (name == "2_outrun") before.set("fields", "v", 1h, saved_at, {.is_hash = true});
   SavedState state = state_of(before);
-  state.has_outrun_peer = true;
+  state.has_outrun_peer = state.knew_old_node = true;
   state.holds_all = name == "2_outrun";  // This flag and `was_confirmed` share a byte with the other.
   state.was_confirmed = name != "2_outrun_unconfirmed";
   if (!state.was_confirmed) state.doubted_up_to = state.closed;
@@ -320,7 +321,7 @@ TEST_CASE("snapshot: a local cache restores a far entry of any age", "[snapshot]
   store.set("k", "v", std::chrono::days{400}, saved_at - std::chrono::days{300});
   const WallMs expires = store.peek(store.hash("k"))->meta.expires();
   static_cast<void>(restore_from(snapshot_of(store), restored));
-  CHECK(restored.ttl("k", saved_at) == expires - saved_at);
+  CHECK(restored.ttl("k", saved_at + 1s) == expires - saved_at - 1s);
 }
 
 TEST_CASE("snapshot: a write after the restart wins, even if the clock is behind", "[snapshot]") {

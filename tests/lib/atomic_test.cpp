@@ -158,7 +158,7 @@ TEST_CASE("atomic: bad arguments are refused, and large values need permission t
   CHECK_THROWS_AS(nodes[0].expire("k", -1s), std::invalid_argument);
   CHECK_THROWS_AS(nodes[0].take("k", {.timeout = 0s}), std::invalid_argument);
   CHECK_THROWS_AS(nodes[0].count("k", 1, 0s), std::invalid_argument);
-  CHECK_THROWS_AS(nodes[0].count("k", 1, 25h), std::invalid_argument);
+  CHECK_THROWS_AS(nodes[0].count("k", 1, 50 * 24h), std::invalid_argument);
   CHECK_THROWS_AS(nodes[0].take(std::string(40'000, 'k')), std::length_error);
   const std::string large(300'000, 'v');
   Cache& cache = nodes[GENERATE(0, 1)];

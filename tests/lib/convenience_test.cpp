@@ -55,7 +55,7 @@ TEST_CASE("convenience: a duration is a TTL, and braces still mean options", "[l
     CHECK(ttl_after(cache.set("k", "v", 30s)) == 30s);
     CHECK(ttl_after(cache.set("k", "v", 1.5s)) == 1500ms);
     CHECK(ttl_after(cache.set("k", "v", 1ns)) == 1ms);
-    CHECK(ttl_after(cache.set("k", "v", std::chrono::hours::max())) == 24h);
+    CHECK(ttl_after(cache.set("k", "v", std::chrono::hours::max())) == no_expiry);
     CHECK(ttl_after(cache.set("k", "v", {30s})) == 30s);
     CHECK(ttl_after(cache.set("k", "v", {})) == 24h);
     CHECK_THROWS_AS(cache.set("k", "v", 0s), std::invalid_argument);

@@ -274,17 +274,19 @@ TEST_CASE("entry options: a bad one is refused by name", "[lib]") {
     }
     return std::string{};
   };
-  const std::multimap<std::string, Options> of_cache{
-      {"refresh_after", {.refresh_after = 0s}},    {"stale_if_error", {.stale_if_error = -1s}},
-      {"stale_if_error", {.stale_if_error = 24h}}, {"empty_ttl", {.empty_ttl = -1s}},
-      {"ttl_jitter", {.ttl_jitter = 10}},          {"ttl_jitter", {.ttl_jitter = std::nan("")}}};
+  const std::multimap<std::string, Options> of_cache{{"refresh_after", {.refresh_after = 0s}},
+                                                     {"stale_if_error", {.stale_if_error = -1s}},
+                                                     {"stale_if_error", {.stale_if_error = 49 * 24h}},
+                                                     {"empty_ttl", {.empty_ttl = -1s}},
+                                                     {"ttl_jitter", {.ttl_jitter = 10}},
+                                                     {"ttl_jitter", {.ttl_jitter = std::nan("")}}};
   for (const auto& bad : of_cache)
     CHECK(refusal([&] { const Cache cache{bad.second}; }).find(bad.first) != std::string::npos);
 
   Cache cache;
   const std::multimap<std::string, SetOptions> of_call{
       {"refresh_after", {.refresh_after = 0s}},
-      {"stale_if_error", {.stale_if_error = 24h}},
+      {"stale_if_error", {.stale_if_error = 49 * 24h}},
       {"empty_ttl", {.empty_ttl = -1s}},
       {"tags", {.tags = {"1", "2", "3", "4", "5", "6", "7", "8", "9"}}}};
   for (const auto& bad : of_call) {
@@ -299,7 +301,7 @@ TEST_CASE("entry options: a loaded value with a bad one is returned, not stored,
       {"", {.ttl = 0s}},
       {"", {.ttl = -1s}},
       {"refresh_after", {.refresh_after = 0s}},
-      {"stale_if_error", {.stale_if_error = 24h}},
+      {"stale_if_error", {.stale_if_error = 49 * 24h}},
       {"source_lag", {.source_lag = -1s}},
       {"tags", {.tags = {"1", "2", "3", "4", "5", "6", "7", "8"}}}};
   for (const auto& bad : by_logged_name) {

@@ -36,6 +36,19 @@ std::error_code error_of_opening(const Options& options) {
 
 }  // namespace
 
+TEST_CASE("snapshot_dir: only a member without seeds may serve the snapshot of a local cache", "[lib][net]") {
+  const auto [has_seed, serves_unconfirmed] =
+      GENERATE(table<bool, bool>({{false, true}, {true, true}, {false, false}}));
+  Disk disk;
+  disk.save_one_key();
+  const Cache other{{.listen = "127.0.0.1:0"}};
+  Options options = disk.options({.listen = "127.0.0.1:0", .serve_unconfirmed_snapshot = serves_unconfirmed});
+  if (has_seed) options.seeds = {own_address_of(other)};
+  Cache cache{options};
+  REQUIRE(cache.wait_ready(30s));
+  CHECK(holds(cache, "key", "value") == (serves_unconfirmed && !has_seed));
+}
+
 TEST_CASE("snapshot_dir: a local cache serves its entries at once, from a private directory", "[lib]") {
   Disk disk;
   std::string origin;

@@ -350,7 +350,8 @@ def test_max_ttl_caps_only_a_servers_own_writes(world):
         server.wait_until_warm()
     capped, free = (server.connect() for server in servers)
     for key in (f"key:{number}" for number in range(16)):  # Each server decides some of the keys.
-        assert [free("INCR", key), capped("INCR", key), capped("TTL", key), free("TTL", key)] == [1, 2, -1, -1]
+        assert [free("INCR", key), capped("INCR", key)] == [1, 2]
+        assert [capped("TTL", key), free("TTL", key)] == [-1, -1]
         assert [free("EXPIRE", key, 20000), capped("INCR", key)] == [1, 3]
         assert capped("EXPIRE", key, 30000, "GT") == 0
         assert 19000 < capped("TTL", key) <= 20000

@@ -68,7 +68,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [(READ, "restart.max_age == RestartOptions{}.max_age", "true")],
      ["gossip snapshot: beyond the default age"]),
     ("snapshot: a late one is never served unconfirmed",
-     [(READ, "!restart.serves_unconfirmed", "true")],
+     [(READ, "!may_miss_logouts", "true")],
      ["gossip snapshot: beyond the default age"]),
     ("restart: a late member claims no share",
      [(READ, "if (restored.is_late)", "if (false)")],
