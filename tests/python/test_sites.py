@@ -174,7 +174,7 @@ def test_a_worker_that_has_just_started_inherits_the_cache(start: Start, tmp_pat
     options = {"snapshot_dir": str(tmp_path / "snapshots")}
     old, crashed = (start("django", workers=2, options=options) for _ in range(2))
     assert shares_with(old, crashed)
-    old.ask("cache.set_many({f'page {number}': 'p' * 1000 for number in range(5000)})")
+    old.ask("cache.set_many({f'page-{number}': 'p' * 1000 for number in range(5000)})")
     crashed.kill()
     for _ in range(2):
         new = start("django", workers=2, options=options)
@@ -183,7 +183,7 @@ def test_a_worker_that_has_just_started_inherits_the_cache(start: Start, tmp_pat
         old = new
     old.stop()
     last = start("django", workers=2, options=options)
-    assert last.ask("len(cache.get_many([f'page {number}' for number in range(5000)]))") == 5000
+    assert last.ask("len(cache.get_many([f'page-{number}' for number in range(5000)]))") == 5000
 
 
 def test_two_flask_applications_of_a_site_keep_their_pages_apart(start: Start) -> None:

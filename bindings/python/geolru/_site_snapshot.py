@@ -14,7 +14,7 @@ from . import _core, _snapshots
 # The bytes of the lock file. A process holds the first while it opens or closes the cache, the second while
 # it is a member, and the third if it is also a worker. The kernel releases them when the process ends.
 _TURN, _MEMBER, _WORKER = range(3)
-_READY_MS = 2000
+_WARM_SECONDS = 2
 _LINK_SECONDS = 1
 _DRAIN_MS = 2000
 _POLL_SECONDS = 0.01
@@ -58,7 +58,7 @@ class SiteSnapshot(_snapshots.Directories):
             _snapshots.move_first_snapshot(parent, os.path.join(self._directory, b"0"))
         node = super().open(open_node, self._directory)
         if _try_lock(lock, _MEMBER):  # Until the snapshot is served, the next member would miss its entries.
-            node.wait_ready(_READY_MS)
+            _wait_until(lambda: node.health()["warm"], _WARM_SECONDS)
         fcntl.lockf(lock, fcntl.LOCK_SH, 2 if self._is_worker else 1, _MEMBER)
         os.utime(lock)
         self._opened_at = os.fstat(lock).st_mtime_ns
@@ -71,19 +71,19 @@ class SiteSnapshot(_snapshots.Directories):
         with open(lock, "rb"), _turn(lock):
             if not _try_lock(lock, _MEMBER):
                 node.forgo_snapshot()
-                _hand_over(node)
+                # The member that remains may have only just started, and lack the entries.
+                _wait_until(lambda: any(member["linked"] for member in node.members()), _LINK_SECONDS)
+                node.drain(_DRAIN_MS)
             elif os.fstat(lock).st_mtime_ns != self._opened_at and not node.stats()["links_opened"]:
                 node.forgo_snapshot()  # It has missed the erases of a later member, as in another container.
             node.close()
             fcntl.lockf(lock, fcntl.LOCK_UN, 2, _MEMBER)
 
 
-def _hand_over(node: _core.Node) -> None:
-    """The member that remains may have only just started, and lack the entries."""
-    deadline = time.monotonic() + _LINK_SECONDS
-    while not any(each["linked"] for each in node.members()) and time.monotonic() < deadline:
+def _wait_until(holds: Callable[[], bool], seconds: float) -> None:
+    deadline = time.monotonic() + seconds
+    while not holds() and time.monotonic() < deadline:
         time.sleep(_POLL_SECONDS)
-    node.drain(_DRAIN_MS)
 
 
 @contextlib.contextmanager
