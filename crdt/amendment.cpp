@@ -49,6 +49,14 @@ std::uint64_t first_ttl_step(Hlc held, const AmendmentRules& rules) {
   return std::max(ticks_per_ms / ((lead + 1) * (lead + 1)), earned);
 }
 
+/// A concurrent restamp has the old expiry. Touches that leave that within its hour may lose to it, so that frequent
+/// touches seldom add up to overtake a change.
+bool must_beat_restamps(const Meta& held, const AmendmentWish& wish, const AmendmentRules& rules) {
+  const auto hour_of = [](WallMs time) { return std::chrono::floor<std::chrono::hours>(time); };
+  if (held.lifetime() <= rules.cap.span()) return false;
+  return wish.ttl <= rules.cap.span() / 2 || hour_of(rules.now + *wish.ttl) != hour_of(held.expires());
+}
+
 /// Returns the lowest version time of the amendment. It is odd, unless it is that of the held record.
 Hlc time_after(const Meta& held, const Attributes& attributes, const AmendmentWish& wish, bool gets_first_ttl,
                const AmendmentRules& rules) {
@@ -57,10 +65,7 @@ Hlc time_after(const Meta& held, const Attributes& attributes, const AmendmentWi
     const Hlc place = wish.is_increment ? Hlc{} : place_by_age(held.as_of.ms(), rules.now);
     return {std::max(held.as_of.raw + change_step, place.raw) | 1};
   }
-  // A restamp during a partition needs a stamp of 45 days, so frequent touches that leave the entry far need no step.
-  const Ms span = rules.cap.span();
-  const bool may_meet_restamp = wish.ttl <= span / 2 || rules.now - held.stamp.hlc.ms() > span / 49;
-  if (held.lifetime() > span && may_meet_restamp) return {(held.as_of.raw + far_touch_step) | 1};
+  if (must_beat_restamps(held, wish, rules)) return {(held.as_of.raw + far_touch_step) | 1};
   // Records of one version must have equal attributes, and the end of a fresh period would differ.
   return attributes.fresh_for() ? load_time_after(held.as_of) : time_of_touch(held, rules.self);
 }

@@ -147,6 +147,19 @@ TEST_CASE("lifetime: two restamps lose to a concurrent touch or increment", "[li
   CHECK(change.version() > twice.version());
 }
 
+TEST_CASE("lifetime: a touch that follows its node's restamp beats the restamp of another node",
+          "[lifetime]") {
+  const Write set = put_of("k", "1", hlc(0), Origin{5}, Ms{encode_ttl(at(0), Days{50})});
+  Node touching{no_expiry, Origin{1}}, other{no_expiry, Origin{9}};
+  for (Node* node : {&touching, &other}) {
+    deliver(node->store, set, at(0));
+    REQUIRE(node->restamp(Days{40}).stamp.origin == node->store.self());
+  }
+  const Meta touched = touching.expire(Days{90}, Days{40} + 15s);
+  CHECK(touched.version() > other.held().version());
+  CHECK(touching.expire(Days{90}, Days{40} + 30s).as_of == touched.as_of);
+}
+
 TEST_CASE("lifetime: beside members of release 0.9, every write ends within 24 hours", "[lifetime]") {
   Node node;
   node.store.cap_for_old_members(true);
