@@ -24,13 +24,15 @@ def write_in(client, database):
     expect(not any(isinstance(reply, servers.Error) for reply in replies), f"the writes gave {replies}")
 
 
-def expect_writes(client, database):
+def expect_writes(client, database, is_uncapped=False):
+    """Without `max_ttl`, a key that 0.9 stored without a TTL shows its true expiry, which is in a day."""
     client("SELECT", database)
     wanted = {"persistent": b"1", "counter": b"42", "lock": b"mine", "session": b"ada", "token": None,
               "tagged": b"1"}
     eventually(lambda: client("MGET", *wanted) == list(wanted.values()), f"database {database} fills", 30)
     ttls = client.pipeline([["TTL", key] for key in ("persistent", "counter", "session")])
-    expect(ttls[0] == -1 and 900 < ttls[1] <= 1001 and 400 < ttls[2] <= 501, f"the TTLs are {ttls}")
+    is_first_right = 86_000 < ttls[0] <= 86_400 if is_uncapped else ttls[0] == -1
+    expect(is_first_right and 900 < ttls[1] <= 1001 and 400 < ttls[2] <= 501, f"the TTLs are {ttls}")
     replies = client.pipeline([["INCR", "counter"], ["SET", "lock", "other", "NX"], ["GETDEL", "session"],
                                ["GEOLRU.ERASETAG", "red"], ["GET", "tagged"]])
     expect(replies == [43, None, b"ada", "OK", None], f"the keys of database {database} gave {replies}")
@@ -65,7 +67,7 @@ def _(world, release):
         old = released.start(*flags)
         write_in(old.connect(), 3)
         old.stop()
-        expect_writes(today.start(*flags).connect(), 3)
+        expect_writes(today.start(*flags).connect(), 3, is_uncapped=True)
 
 
 @for_each_release("server: it opens a snapshot of format 2, with the hashes of {}")
@@ -79,7 +81,7 @@ def _(world, release):
         old.stop()
         expect_format(folder, 2)
         client = today.start("--snapshot-dir", folder).connect(3)
-        expect_writes(client, 3)
+        expect_writes(client, 3, is_uncapped=True)
         replies = client.pipeline([["TYPE", "hash"], ["HINCRBY", "hash", "visits", 1], ["HGETALL", "hash"]])
         expect(replies == ["hash", 42, {"name": b"\xff\0", "visits": b"42", "": b""}], f"it gave {replies}")
         expect(500 < client("TTL", "hash") <= 1001, "the hash has lost its TTL")
@@ -274,8 +276,8 @@ def _(world, release):
         seconds, unlimited = server.connect().pipeline([["TTL", key], ["TTL", f"{key} for ever"]])
         return round(seconds / day), unlimited
 
-    for flags, before, after in (([], 1, 90), (["--max-ttl", "14d"], 14, 14)):
-        with both_versions(world, release) as (released, today):
+    with both_versions(world, release) as (released, today):
+        for flags, before, after in (([], 1, 90), (["--max-ttl", "14d"], 14, 14)):
             old = join(released, [], *flags)
             new = join(today, [old], *flags)
             for key, writer, reader in (("old", old, new), ("new", new, old), ("own", new, new)):
