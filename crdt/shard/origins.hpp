@@ -46,7 +46,6 @@ class Origins {
   struct Bounds {
     Hlc newest_guarded;  ///< Upper bound on the stamps of the origin's guarded stubs.
     Hlc kept_horizon;    ///< No guarded stub with a later stamp was forgotten. At most the GC horizon.
-    Hlc beaten;  ///< Upper bound on the stamps of other origins' writes that this origin's have beaten.
   };
 
   [[nodiscard]] const Row& operator[](std::uint16_t number) const { return rows_[number]; }
@@ -56,12 +55,6 @@ class Origins {
   [[nodiscard]] std::span<const Row> rows() const { return rows_; }
   [[nodiscard]] const Bounds& bounds(std::uint16_t number) const { return bounds_[number]; }
   [[nodiscard]] Bounds& bounds(std::uint16_t number) { return bounds_[number]; }
-  /// Called when a write of `winner`, which has a number, has beaten `loser`, and with it all that `loser` had beaten.
-  void note_beaten(Origin winner, const Stamp& loser) {
-    const std::optional<std::uint16_t> of_loser = find(loser.origin);
-    Hlc& beaten = bounds_[number_of(winner)].beaten;
-    beaten = std::max({beaten, loser.hlc, of_loser ? bounds_[*of_loser].beaten : Hlc{}});
-  }
   /// Called for each entry or stub of an origin that the shard gains or loses.
   void hold(std::uint16_t number) { ++rows_[number].held_; }
   void release(std::uint16_t number) { --rows_[number].held_; }

@@ -100,19 +100,6 @@ Stamps EngineStore::kept_horizons() {
   return kept;
 }
 
-Hlc EngineStore::beaten_by(Origin origin) {
-  Hlc beaten;
-  {
-    const Lock adopting{adopted_mutex_};
-    beaten = std::max(find_stamp(adopted_beaten_, origin), find_stamp(adopted_beaten_, Origin::others));
-  }
-  each_shard([&](const Shard& shard) {
-    if (const auto number = shard.origins().find(origin))
-      beaten = std::max(beaten, shard.origins().bounds(*number).beaten);
-  });
-  return beaten;
-}
-
 std::optional<Stamps> EngineStore::take_risen_gc_horizons() {
   if (are_gc_horizons_replaced_.exchange(false)) return std::nullopt;
   Stamps risen;
@@ -124,13 +111,6 @@ std::optional<Stamps> EngineStore::take_risen_gc_horizons() {
 void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons, const Stamps& kept_horizons) {
   {
     const Lock adopting{adopted_mutex_};
-    // The writes behind a risen horizon may have beaten any write that the adopted watermarks cover.
-    const Hlc latest = Hlc::end_of(clock_.last().ms() + 2 * options_.max_drift);
-    Stamps risen;
-    for (const auto& [origin, gc_horizon] : gc_horizons) {
-      if (gc_horizon > find_stamp(adopted_gc_horizons_, origin)) raise_stamp(risen, origin, latest);
-    }
-    adopted_beaten_ = joined(adopted_beaten_, risen);
     // Both are copied first, so that a failed allocation changes no horizon.
     Stamps all = joined(adopted_gc_horizons_, gc_horizons);
     adopted_kept_horizons_ = joined(adopted_kept_horizons_, kept_horizons);

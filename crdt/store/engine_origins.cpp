@@ -32,7 +32,6 @@ void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
     const Lock adopting{adopted_mutex_};
     adopted_gc_horizons_.clear();
     adopted_kept_horizons_.clear();
-    adopted_beaten_.clear();
     merged_up_to_ = Hlc{};
   }
   {
@@ -88,16 +87,13 @@ void EngineStore::retire_writers(WallMs old) {
       raise_stamp(adopted_gc_horizons_, row.origin, row.gc_horizon);
       if (!bounds.kept_horizon.is_zero())
         raise_stamp(adopted_kept_horizons_, row.origin, bounds.kept_horizon);
-      if (!shard->stubs().is_covered(row.origin, row.gc_horizon))
-        raise_stamp(adopted_beaten_, row.origin, bounds.beaten);
       are_gc_horizons_replaced_ = true;
     });
     shard->retire_idle_origins(old);
     shard->stubs().forget_up_to(old);
     trim_stubs(*shard);
   }
-  for (Stamps* const adopted : {&adopted_gc_horizons_, &adopted_kept_horizons_, &adopted_beaten_})
-    condense(*adopted);
+  for (Stamps* const adopted : {&adopted_gc_horizons_, &adopted_kept_horizons_}) condense(*adopted);
 }
 
 bool EngineStore::evict_origins(const PriorityOf& priority_of) {

@@ -90,8 +90,6 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
     } else if (streams != Streams::nobody) {
       shard.note_change(key, known, streams);
     }
-    if (known && before.stamp.origin != meta.stamp.origin)
-      shard.note_beaten(wins ? meta.stamp.origin : before.stamp.origin, wins ? before.stamp : meta.stamp);
     if (streams != Streams::nobody) note_change(key.place);
     if (rules.confirms != Confirming{}) confirm_if_same(shard, key, in, rules.confirms);
     return wins ? std::optional{stored} : std::nullopt;

@@ -12,8 +12,8 @@ Hlc unsafe_up_to(const Stamps& gc_horizons, const Stamps& peer_watermarks, Origi
   for (const auto& [origin, gc_horizon] : gc_horizons) {
     while (watermark != peer_watermarks.end() && watermark->first < origin) ++watermark;
     const bool known = watermark != peer_watermarks.end() && watermark->first == origin;
-    if (origin != excluded && (!known || gc_horizon > watermark->second))
-      highest = std::max(highest, gc_horizon);
+    if (origin == excluded || gc_horizon <= highest || (known && gc_horizon <= watermark->second)) continue;
+    if (gc_horizon > crdt::find_stamp(peer_watermarks, origin_behind(origin))) highest = gc_horizon;
   }
   return highest;
 }

@@ -13,8 +13,9 @@ namespace geolru::gossip {
 [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons, const Stamps& peer_watermarks,
                                Origin excluded = Origin::none);
 
-/// The *alias* of an origin stands for its writes of ordinary keys. A GC horizon that no watermark will ever cover is
+/// The *alias* of an origin stands for its writes of ordinary keys. A GC horizon above its node's watermark is
 /// announced under the alias. A resync then drops the ordinary values, and yet covers no logout that nobody has seen.
+/// The watermark of an origin also covers its alias.
 inline constexpr std::uint64_t alias_offset = 0x9e3779b97f4a7c15;
 [[nodiscard]] constexpr Origin alias_of(Origin origin) {
   return Origin{std::to_underlying(origin) + alias_offset};

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gossip/core/stamps.hpp"
+
 namespace geolru::gossip {
 
 std::optional<OriginNumbering::Number> OriginNumbering::find(Origin origin) const {
@@ -100,10 +102,14 @@ void StampsByOrigin::mark_used(std::vector<bool>& used) const {
   }
 }
 
+bool StampsByOrigin::covers(Origin origin, Hlc horizon) const {
+  return horizon <= find(origin) || horizon <= find(origin_behind(origin));
+}
+
 Hlc unsafe_up_to(const Stamps& gc_horizons, const StampsByOrigin& peer_watermarks) {
   Hlc highest;
   for (const auto& [origin, gc_horizon] : gc_horizons) {
-    if (gc_horizon > highest && gc_horizon > peer_watermarks.find(origin)) highest = gc_horizon;
+    if (gc_horizon > highest && !peer_watermarks.covers(origin, gc_horizon)) highest = gc_horizon;
   }
   return highest;
 }

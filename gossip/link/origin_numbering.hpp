@@ -41,6 +41,8 @@ class StampsByOrigin {
   explicit StampsByOrigin(OriginNumbering& origins) : origins_{&origins} {}
 
   [[nodiscard]] Hlc find(Origin origin) const;
+  /// Returns true if these watermarks cover the GC horizon of an origin or of an alias.
+  [[nodiscard]] bool covers(Origin origin, Hlc horizon) const;
   /// Makes find() return at least `floor` for every origin. A floor falls only with a clock that is set back.
   void set_floor(Hlc floor) { losses_ += floor < std::exchange(floor_, floor) ? 1 : 0; }
   [[nodiscard]] Hlc floor() const { return floor_; }

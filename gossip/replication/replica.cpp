@@ -39,7 +39,7 @@ const Stamps& Replica::gc_horizons_above(const Link& link) {
   PeerHorizons& peer = peers_[link];
   if (!peer.above || peer.losses != watermarks.losses()) peer.above = all;
   peer.losses = watermarks.losses();
-  std::erase_if(*peer.above, [&](const auto& row) { return row.second <= watermarks.find(row.first); });
+  std::erase_if(*peer.above, [&](const auto& row) { return watermarks.covers(row.first, row.second); });
   return *peer.above;
 }
 
@@ -63,63 +63,27 @@ Stamps Replica::announced(const Link& link, Stamps horizons) {
   // A peer with other lists may keep keys whose stubs this node has forgotten as ordinary ones.
   if (horizons.empty() || link.peer().key_rules != lists_fingerprint_) return horizons;
   std::ignore = gc_horizons();  // Notices whether the kept horizons are outdated.
-  const StampsByOrigin& theirs = link.progress.watermarks();
-  Hlc beaten;
   Stamps aliases;
   for (auto& [origin, horizon] : horizons) {
     const Hlc whole = std::exchange(horizon, announced_part(origin, horizon));
-    if (whole <= std::max(horizon, theirs.find(origin))) continue;
-    const Hlc abandoned = crdt::find_stamp(abandoned_, origin);
-    if (abandoned > horizon) aliases.emplace_back(alias_of(origin), abandoned);
-    if (whole > abandoned) beaten = std::max(beaten, store_.beaten_by(origin));
+    if (origin != link.peer().origin && whole > horizon && !link.progress.watermarks().covers(origin, whole))
+      aliases.emplace_back(alias_of(origin), whole);
   }
   for (const auto& [alias, horizon] : aliases) learn_stamp(horizons, alias, horizon);
   std::erase_if(horizons, [](const auto& row) { return row.second.is_zero(); });
-  if (beaten.is_zero()) return horizons;
-  // This node's watermarks cover the beaten writes, but it can send neither those nor the writes that beat them.
-  for (const auto& [origin, watermark] : watermarks_.all()) {
-    const Hlc up_to = std::min(watermark, beaten);
-    if (origin != link.peer().origin && up_to > theirs.find(origin)) learn_stamp(horizons, origin, up_to);
-  }
   return horizons;
 }
 
 Stamps Replica::announced_above(const Link& link) {
   Stamps above = announced(link, gc_horizons_above(link));
   std::erase_if(above,
-                [&](const auto& row) { return row.second <= link.progress.watermarks().find(row.first); });
+                [&](const auto& row) { return link.progress.watermarks().covers(row.first, row.second); });
   return above;
 }
 
 crdt::UnsafeVersions Replica::unconfirmable_to(const Link& link) {
   const Hlc unsafe = unsafe_up_to(announced_above(link));
   return {unsafe, unsafe.is_zero() ? unsafe : std::min(unsafe, unsafe_up_to(kept_horizons()))};
-}
-
-/// A writer that dies during a catch-up leaves writes above its last watermark. If this node has forgotten some, it
-/// can neither pass them on nor have them covered, and its peers would go on serving the values that they ended.
-void Replica::abandon_hidden_horizons(Now now, const FailureDetector& peers) {
-  Stamps abandoned;
-  for (const auto& [origin, horizon] : gc_horizons()) {
-    if (horizon == announced_part(origin, horizon)) continue;
-    const bool may_be_covered =
-        !peers.is_stalled(now, origin) || links_.any_established([&](const Link& link) {
-          return link.peer().origin == origin || link.progress.watermarks().find(origin) >= horizon ||
-                 crdt::find_stamp(link.progress.gc_horizons(), origin) >= horizon;
-        });
-    const Hlc up_to = may_be_covered ? crdt::find_stamp(abandoned_, origin) : horizon;
-    if (!up_to.is_zero()) abandoned.emplace_back(origin, up_to);
-  }
-  abandoned_ = std::move(abandoned);
-}
-
-bool Replica::cover_aliases(Now now, const Stamps& gc_horizons) {
-  const std::uint64_t revision = watermarks_.revision();
-  for (const auto& [alias, horizon] : gc_horizons) {
-    if (horizon <= watermarks_.of(origin_behind(alias)))
-      watermarks_.advance(alias, horizon, now.steady, /*quiet=*/timing::member_lifetime);
-  }
-  return watermarks_.revision() != revision;
 }
 
 Stamps Replica::take_unsent_gc_horizons(const Link& link) {
@@ -151,7 +115,6 @@ void Replica::on_gossip_round(Now now, const FailureDetector& peers) {
     if (peers_[link].above) std::erase_if(*peers_[link].above, has_expired);
     if (link.is_established()) note_expired_at(now, link);
   }
-  abandon_hidden_horizons(now, peers);
   std::erase_if(recent_writers_, [&](Origin origin) {
     return peers.is_stalled(now, origin) && store_.orphan_summary(origin, watermarks_.of(origin)).empty();
   });

@@ -30,8 +30,7 @@ class Replica : Component {
   [[nodiscard]] const Stamps& gc_horizons_above(const Link& link);
   /// Returns these GC horizons as the peer learns them: each only up to this node's watermark, or up to the kept
   /// horizon if that is higher. A resync adopts horizons as watermarks, and must not cover a logout that this node
-  /// never saw. If that hides forgotten writes from the peer, the result covers the writes that those have beaten.
-  /// Once nobody is left to raise the watermark, it has the whole horizon under the origin's alias instead.
+  /// never saw. If that hides forgotten writes from the peer, the result has the whole horizon under an alias.
   [[nodiscard]] Stamps announced(const Link& link, Stamps horizons);
   /// Returns the announced GC horizons that are above the peer's watermarks.
   [[nodiscard]] Stamps announced_above(const Link& link);
@@ -71,8 +70,6 @@ class Replica : Component {
     const Hlc unsafe = gossip::unsafe_up_to(gc_horizons, watermarks_.all(), store_.self());
     return unsafe > watermarks_.of(Origin::all) ? unsafe : Hlc{};
   }
-  /// Gives each alias in `gc_horizons` a watermark, if that of its origin is high enough. Returns true if one rose.
-  [[nodiscard]] bool cover_aliases(Now now, const Stamps& gc_horizons);
 
   [[nodiscard]] std::string_view check() const {
     if (store_.gc_horizons_revision() != gc_horizons_revision_) return {};
@@ -181,7 +178,6 @@ class Replica : Component {
   };
 
   void raise_gc_horizon(Origin origin, Hlc to);
-  void abandon_hidden_horizons(Now now, const FailureDetector& peers);
   [[nodiscard]] const Stamps& kept_horizons();
   [[nodiscard]] Hlc announced_part(Origin origin, Hlc horizon);
   [[nodiscard]] crdt::ApplyRules doubts_for(Hlc unsafe, const auto& senders_watermarks);
@@ -200,7 +196,6 @@ class Replica : Component {
   PerLink<PeerHorizons> peers_{links_};
   std::set<Origin> recent_writers_;
   Stamps expected_gc_horizons_, expected_kept_horizons_;
-  Stamps abandoned_;  // The hidden GC horizons that are announced under their origins' aliases.
   Stamps late_writes_;
   std::uint64_t values_stubbed_ = 0;
   SteadyMs store_updated_at_{};  // When the store was last given the watermarks.

@@ -99,6 +99,32 @@ TEST_CASE_METHOD(Cluster,
   CHECK(streams(x, y));
 }
 
+TEST_CASE_METHOD(Cluster, "kept horizons: a forgotten write above the watermark costs no later value",
+                 "[resync]") {
+  Setup forgetful = keeping("eu");
+  forgetful.store.stub_slots = 0;
+  auto& x = wires.add(forgetful);
+  auto& y = wires.add(joining({&x}, keeping("us")));
+  settle(wires, x, y);
+  wires.cut(x, y);
+  const auto arrive = [&](geolru::crdt::Incoming write) {
+    const Hlc now = Hlc::at(wires.wall(x));
+    write.meta = {x.store->hash(write.key), {now, Origin{77}}, now, 60'000, !write.has_value, true};
+    x.store->apply(write, x.store->clock().admit(now, wires.wall(x)).value(), {}, wires.wall(x));
+    run(1s);
+  };
+  arrive({.key = "erased"});
+  REQUIRE_FALSE(x.store->peek(x.store->hash("erased")));
+  wires.set(y, "later", "v");
+  run(1s);
+  wires.set(x, "row", "beaten");
+  run(1s);
+  arrive({.has_value = true, .key = "row", .value = "winner"});
+  wires.heal();
+  run(20s);
+  CHECK(wires.get(y, "later") == "v");
+}
+
 TEST_CASE_METHOD(Cluster, "kept horizons: a forgotten erase of a dead writer ends the row on all members",
                  "[resync]") {
   Setup forgetful = keeping("eu");

@@ -417,7 +417,7 @@ TEST_CASE("resync: it ends on a slow link, however many deletions are forgotten 
     t.wires.run(100ms);
     forget_some();
   }
-  t.wires.run(2s);
+  t.wires.run(timing::behind_before_resync + 2s);  // The last deletions may need a resync of their own.
   CHECK(streams(t.a, t.b));
   CHECK(closed_at(t.b, t.a.origin()) >= geolru::crdt::Hlc::at(t.wires.wall(t.a) - 2s));
 }

@@ -144,7 +144,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("resync: overwrites that the peer has had put no value in doubt",
      "gossip/replication/replica.cpp", "unsafe_up_to(announced_above(link))", "unsafe_up_to(gc_horizons())"),
     ("resync: the forgotten writes of a dead writer are announced", "gossip/replication/replica.cpp",
-     "if (abandoned > horizon) aliases", "if (false) aliases"),
+     "aliases.emplace_back(alias_of(origin), whole);", "aliases.clear();"),
     # Kept horizons.
     ("kept horizons: guarded stubs go last", "crdt/shard/stub_ledger.cpp",
      "sample.count * forgotten_share > sample.sampled;", "false;"),
@@ -155,8 +155,6 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("kept horizons: those of a peer with other lists do not count",
      "gossip/replication/streams/receiver.cpp",
      "replica_.keeps_alike(link) ? heartbeat.kept_horizons : gc_horizons", "heartbeat.kept_horizons"),
-    ("kept horizons: hidden writes do not hide those that they have beaten", "gossip/replication/replica.cpp",
-     "if (beaten.is_zero()) return horizons;", "if (true) return horizons;"),
     ("kept horizons: a peer with other lists is told the whole GC horizons", "gossip/replication/replica.cpp",
      " || link.peer().key_rules != lists_fingerprint_) return horizons;", ") return horizons;"),
     ("kept horizons: they end a resync", "gossip/replication/streams/catch_up_sender.cpp",

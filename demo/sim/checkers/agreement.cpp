@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "demo/sim/checkers/checker.hpp"
-#include "gossip/core/stamps.hpp"
 
 namespace geolru::sim {
 
@@ -92,8 +91,7 @@ std::optional<std::string> Checker::unheard(NodeId node, KeyHash key, const Writ
   const auto& options = store.options();
   const WallMs kept_until = newest->stamp.hlc.ms() + options.retention();
   if (kept_until <= store.clock().now(world_.wall(node))) return std::nullopt;
-  for (const crdt::Origin origin : {newest->stamp.origin, gossip::alias_of(newest->stamp.origin)})
-    if (crdt::find_stamp(store.gc_horizons(), origin) >= newest->stamp.hlc) return std::nullopt;
+  if (knows(node, *newest)) return std::nullopt;
   // An outlier may have overwritten it by what it tells nobody, and have forgotten that since.
   const Write* known = history_.newest(
       key, [&](const Write& write) { return write.version() <= newest->version() || knows(node, write); });

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "demo/sim/world/messages.hpp"
+#include "gossip/core/stamps.hpp"
 
 namespace geolru::sim {
 
@@ -402,8 +403,11 @@ void Checker::crashing(NodeId node) {
 
 /// Whether a node holds a write or what superseded it, or has forgotten that.
 bool Checker::knows(NodeId node, const Write& write) const {
-  return world_.version_at(node, write.hash) >= write.version() ||
-         crdt::find_stamp(world_.store(node).gc_horizons(), write.stamp.origin) >= write.stamp.hlc;
+  if (world_.version_at(node, write.hash) >= write.version()) return true;
+  const crdt::Stamps horizons = world_.store(node).gc_horizons();
+  const crdt::Origin origin = write.stamp.origin;
+  return std::max(crdt::find_stamp(horizons, origin), crdt::find_stamp(horizons, gossip::alias_of(origin))) >=
+         write.stamp.hlc;
 }
 
 bool Checker::is_known(const Write& write, std::optional<NodeId> without) const {
