@@ -61,7 +61,7 @@ Hlc Replica::announced_part(Origin origin, Hlc horizon) {
 
 Stamps Replica::announced(const Link& link, Stamps horizons) {
   // A peer with other lists may keep keys whose stubs this node has forgotten as ordinary ones.
-  if (horizons.empty() || link.peer().key_rules != lists_fingerprint_) return horizons;
+  if (horizons.empty() || !keeps_alike(link)) return horizons;
   std::ignore = gc_horizons();  // Notices whether the kept horizons are outdated.
   Stamps aliases;
   for (auto& [origin, horizon] : horizons) {
@@ -83,7 +83,9 @@ Stamps Replica::announced_above(const Link& link) {
 
 crdt::UnsafeVersions Replica::unconfirmable_to(const Link& link) {
   const Hlc unsafe = unsafe_up_to(announced_above(link));
-  return {unsafe, unsafe.is_zero() ? unsafe : std::min(unsafe, unsafe_up_to(kept_horizons()))};
+  // A peer that is told the whole horizons adopts them as watermarks, and so would miss the logouts below them.
+  if (unsafe.is_zero() || !keeps_alike(link)) return {unsafe};
+  return {unsafe, std::min(unsafe, unsafe_up_to(kept_horizons()))};
 }
 
 Stamps Replica::take_unsent_gc_horizons(const Link& link) {

@@ -173,6 +173,33 @@ TEST_CASE_METHOD(Cluster, "kept horizons: a peer with other lists learns of ever
   CHECK(wires.get(y, "session") == "-");
 }
 
+TEST_CASE("kept horizons: a member of protocol 13 is told no alias, and gets a watermark for one",
+          "[resync]") {
+  Wires wires;
+  Setup forgetful = keeping("eu");
+  forgetful.store.stub_slots = 0;
+  auto& node = wires.add(forgetful);
+  wires.run(1s);
+  const Hlc now = Hlc::at(wires.wall(node) - 500ms);
+  const geolru::crdt::Meta erase{node.store->hash("row"), {now, Origin{77}}, now, 60'000, true, true};
+  node.store->apply({.meta = erase}, node.store->clock().admit(now, wires.wall(node)).value(), {},
+                    wires.wall(node));
+  auto& peer = wires.stranger(node);
+  Hello hello = hello_of(wires, node);
+  hello.version = GENERATE(13U, 14U);
+  hello.key_rules = forgetful.store.key_rules.fingerprint();
+  const bool is_old = hello.version == 13;
+  wires.say(peer, hello);
+  wires.say(peer, Digest{.gc_horizons = {{alias_of(node.origin()), now}}});
+  wires.run(1s);
+  CHECK(heard(peer, [&](const Received& message) {
+    const auto* const digest = std::get_if<Digest>(&message);
+    return digest != nullptr &&
+           digest->gc_horizons == Stamps{{is_old ? Origin{77} : alias_of(Origin{77}), now}};
+  }));
+  CHECK((closed_at(node, alias_of(node.origin())) == now) == is_old);
+}
+
 TEST_CASE("kept horizons: a member of protocol 13 does not count as keeping the same keys", "[resync]") {
   Wires wires;
   auto& node = wires.add();
