@@ -170,6 +170,18 @@ def test_workers_with_a_snapshot_dir_share_and_the_last_one_saves(start: Start,
         assert worker.ask("cache.get_many(['price', 'role', 'stock'])") == {"price": 3}
 
 
+def test_a_delete_that_finds_the_workers_stopped_is_not_undone(start: Start, tmp_path: pathlib.Path) -> None:
+    options = {"snapshot_dir": str(tmp_path / "snapshots")}
+    worker = start("django", workers=2, options=options)
+    worker.ask("cache.set('role', 'admin')")
+    command = start("django", options=options)
+    assert command.ask("cache.get('role')") == "admin"
+    worker.stop()
+    command.ask("cache.delete('role')")
+    command.stop()
+    assert start("django", workers=2, options=options).ask("cache.get('role')") is None
+
+
 def test_a_worker_that_has_just_started_inherits_the_cache(start: Start, tmp_path: pathlib.Path) -> None:
     options = {"snapshot_dir": str(tmp_path / "snapshots")}
     old, crashed = (start("django", workers=2, options=options) for _ in range(2))

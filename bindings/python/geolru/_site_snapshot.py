@@ -5,18 +5,21 @@ close saves one, and the first to open restores it. File locks tell a member whe
 """
 import contextlib
 import fcntl
+import glob
 import os
 import time
 from collections.abc import Callable, Iterator
 
 from . import _core, _snapshots
 
-# The bytes of the lock file. A process holds the first while it opens or closes the cache, the second while
-# it is a member, and the third if it is also a worker. The kernel releases them when the process ends.
-_TURN, _MEMBER, _WORKER = range(3)
+# The bytes of the lock file. A process holds the first while it opens the cache or saves it, the second while
+# it is a member, the third if it is also a worker, and the fourth while it leaves the others. The kernel
+# releases them when the process ends.
+_TURN, _MEMBER, _WORKER, _LEAVING = range(4)
 _WARM_SECONDS = 2
 _LINK_SECONDS = 1
 _DRAIN_MS = 2000
+_LEAVING_SECONDS = 4
 _POLL_SECONDS = 0.01
 
 
@@ -68,16 +71,43 @@ class SiteSnapshot(_snapshots.Directories):
         lock, self._lock = self._lock, None
         if lock is None:
             return node.close()
-        with open(lock, "rb"), _turn(lock):
-            if not _try_lock(lock, _MEMBER):
-                node.forgo_snapshot()
-                # The member that remains may have only just started, and lack the entries.
-                _wait_until(lambda: any(member["linked"] for member in node.members()), _LINK_SECONDS)
-                node.drain(_DRAIN_MS)
-            elif os.fstat(lock).st_mtime_ns != self._opened_at and not node.stats()["links_opened"]:
-                node.forgo_snapshot()  # It has missed the erases of a later member, as in another container.
+        with open(lock, "rb"):  # Closing the file releases the locks.
+            with _turn(lock):
+                if _try_lock(lock, _MEMBER):
+                    self._close_last(node, lock)
+                    return fcntl.lockf(lock, fcntl.LOCK_UN, 2, _MEMBER)
+                fcntl.lockf(lock, fcntl.LOCK_SH, 1, _LEAVING)
+                fcntl.lockf(lock, fcntl.LOCK_UN, 2, _MEMBER)
+            node.forgo_snapshot()
+            # The member that remains may have only just started, and lack the entries.
+            _wait_until(lambda: any(member["linked"] for member in node.members()), _LINK_SECONDS)
+            node.drain(_DRAIN_MS)
             node.close()
-            fcntl.lockf(lock, fcntl.LOCK_UN, 2, _MEMBER)
+
+    def _close_last(self, node: _core.Node, lock: int) -> None:
+        _wait_until(lambda: _try_lock(lock, _LEAVING), _LEAVING_SECONDS)
+        if os.fstat(lock).st_mtime_ns != self._opened_at and not node.stats()["links_opened"]:
+            node.forgo_snapshot()  # It has missed the erases of a later member, as in another container.
+        node.close()
+
+    def discard(self) -> None:
+        with contextlib.suppress(OSError), open(os.path.join(self._directory, b"lock"), "r+b") as lock:
+            with _turn(lock.fileno()):
+                for path in glob.glob(b"*/snapshot", root_dir=self._directory):
+                    os.unlink(os.path.join(self._directory, path))
+
+
+class FollowedSnapshot(_snapshots.Directories):
+    """A follower's writes may find the workers stopped. Their snapshot then has values that it has replaced."""
+
+    def __init__(self, snapshot: SiteSnapshot) -> None:
+        super().__init__()
+        self._snapshot = snapshot
+
+    def close(self, node: _core.Node) -> None:
+        node.close()
+        if node.stats()["writes_unsent_at_close"]:
+            self._snapshot.discard()
 
 
 def _wait_until(holds: Callable[[], bool], seconds: float) -> None:

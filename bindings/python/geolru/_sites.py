@@ -14,7 +14,7 @@ from typing import Any
 from . import _core, _options, _servers, _unshared
 from ._cache import Cache
 from ._replica import Replica
-from ._site_snapshot import SiteSnapshot
+from ._site_snapshot import FollowedSnapshot, SiteSnapshot
 
 # Not the usual 7400, since a server that listens there on all interfaces holds that port at every address.
 _PORT = 7399
@@ -105,6 +105,8 @@ class SiteCache(Cache):
             self._options.set("serve_unconfirmed_snapshot", "true")
             if not _answers(host):
                 self._options.set("connect_timeout", "1s")
+        elif snapshot:
+            self._snapshots = FollowedSnapshot(snapshot)
         self._has_own_cluster = True
         self._name_among_workers = name if workers > 1 else None
 
