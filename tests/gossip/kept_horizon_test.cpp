@@ -181,7 +181,7 @@ TEST_CASE("kept horizons: a member of protocol 13 is told no alias, and gets a w
   auto& node = wires.add(forgetful);
   wires.run(1s);
   const Hlc now = Hlc::at(wires.wall(node) - 500ms);
-  const geolru::crdt::Meta erase{node.store->hash("row"), {now, Origin{77}}, now, 60'000, true, true};
+  const geolru::crdt::Meta erase{node.store->hash("row"), {now, Origin{55}}, now, 60'000, true, true};
   node.store->apply({.meta = erase}, node.store->clock().admit(now, wires.wall(node)).value(), {},
                     wires.wall(node));
   auto& peer = wires.stranger(node);
@@ -195,7 +195,7 @@ TEST_CASE("kept horizons: a member of protocol 13 is told no alias, and gets a w
   CHECK(heard(peer, [&](const Received& message) {
     const auto* const digest = std::get_if<Digest>(&message);
     return digest != nullptr &&
-           digest->gc_horizons == Stamps{{is_old ? Origin{77} : alias_of(Origin{77}), now}};
+           digest->gc_horizons == Stamps{{is_old ? Origin{55} : alias_of(Origin{55}), now}};
   }));
   CHECK((closed_at(node, alias_of(node.origin())) == now) == is_old);
 }

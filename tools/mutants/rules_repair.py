@@ -156,7 +156,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "gossip/replication/streams/receiver.cpp",
      "replica_.keeps_alike(link) ? heartbeat.kept_horizons : gc_horizons", "heartbeat.kept_horizons"),
     ("kept horizons: a peer with other lists is told the whole GC horizons", "gossip/replication/replica.cpp",
-     " || link.peer().key_rules != lists_fingerprint_) return horizons;", ") return horizons;"),
+     " || !keeps_alike(link)) return horizons;", ") return horizons;"),
     ("kept horizons: they end a resync", "gossip/replication/streams/catch_up_sender.cpp",
      "  if (resyncing) end.kept_horizons = store_.kept_horizons();\n", ""),
     # Audits.
