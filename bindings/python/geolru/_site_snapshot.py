@@ -61,7 +61,7 @@ class SiteSnapshot(_snapshots.Directories):
             _snapshots.move_first_snapshot(parent, os.path.join(self._directory, b"0"))
         node = super().open(open_node, self._directory)
         if _try_lock(lock, _MEMBER):  # Until the snapshot is served, the next member would miss its entries.
-            _wait_until(lambda: node.health()["warm"], _WARM_SECONDS)
+            _wait_until(lambda: bool(node.health()["warm"]), _WARM_SECONDS)
         fcntl.lockf(lock, fcntl.LOCK_SH, 2 if self._is_worker else 1, _MEMBER)
         os.utime(lock)
         self._opened_at = os.fstat(lock).st_mtime_ns
@@ -75,7 +75,8 @@ class SiteSnapshot(_snapshots.Directories):
             with _turn(lock):
                 if _try_lock(lock, _MEMBER):
                     self._close_last(node, lock)
-                    return fcntl.lockf(lock, fcntl.LOCK_UN, 2, _MEMBER)
+                    fcntl.lockf(lock, fcntl.LOCK_UN, 2, _MEMBER)
+                    return None
                 fcntl.lockf(lock, fcntl.LOCK_SH, 1, _LEAVING)
                 fcntl.lockf(lock, fcntl.LOCK_UN, 2, _MEMBER)
             node.forgo_snapshot()
@@ -98,7 +99,7 @@ class SiteSnapshot(_snapshots.Directories):
 
 
 class FollowedSnapshot(_snapshots.Directories):
-    """A follower's writes may find the workers stopped. Their snapshot then has values that it has replaced."""
+    """A follower's writes may find the workers stopped, and their snapshot would then undo those writes."""
 
     def __init__(self, snapshot: SiteSnapshot) -> None:
         super().__init__()
