@@ -82,11 +82,11 @@ void EngineStore::retire_writers(WallMs old) {
     const Hold shard{*this, i};
     if (!shard->origins().is_crowded()) continue;
     // The horizons keep their origins. Under Origin::others, they would make every peer resync.
+    Stamps &all = adopted_gc_horizons_, &kept = adopted_kept_horizons_;  // A lambda does not show the lock.
     shard->origins().for_each([&](std::uint16_t, const Origins::Row& row, const Origins::Bounds& bounds) {
       if (!row.is_idle_since(old) || row.gc_horizon.is_zero()) return;
-      raise_stamp(adopted_gc_horizons_, row.origin, row.gc_horizon);
-      if (!bounds.kept_horizon.is_zero())
-        raise_stamp(adopted_kept_horizons_, row.origin, bounds.kept_horizon);
+      raise_stamp(all, row.origin, row.gc_horizon);
+      if (!bounds.kept_horizon.is_zero()) raise_stamp(kept, row.origin, bounds.kept_horizon);
       are_gc_horizons_replaced_ = true;
     });
     shard->retire_idle_origins(old);
