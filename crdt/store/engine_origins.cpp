@@ -1,5 +1,6 @@
 // crdt/store/engine_origins.cpp – the origins whose writes a store holds, including this node's incarnations.
 #include <algorithm>
+#include <ranges>
 
 #include "crdt/store/engine_store.hpp"
 #include "crdt/store/store_hold.hpp"
@@ -82,13 +83,14 @@ void EngineStore::retire_writers(WallMs old) {
     const Hold shard{*this, i};
     if (!shard->origins().is_crowded()) continue;
     // The horizons keep their origins. Under Origin::others, they would make every peer resync.
-    Stamps &all = adopted_gc_horizons_, &kept = adopted_kept_horizons_;  // A lambda does not show the lock.
-    shard->origins().for_each([&](std::uint16_t, const Origins::Row& row, const Origins::Bounds& bounds) {
-      if (!row.is_idle_since(old) || row.gc_horizon.is_zero()) return;
-      raise_stamp(all, row.origin, row.gc_horizon);
-      if (!bounds.kept_horizon.is_zero()) raise_stamp(kept, row.origin, bounds.kept_horizon);
+    const Origins& origins = shard->origins();
+    for (const auto [number, row] : std::views::enumerate(origins.rows())) {
+      if (!row.is_idle_since(old) || row.gc_horizon.is_zero()) continue;
+      raise_stamp(adopted_gc_horizons_, row.origin, row.gc_horizon);
+      if (const Hlc kept = origins.bounds(static_cast<std::uint16_t>(number)).kept_horizon; !kept.is_zero())
+        raise_stamp(adopted_kept_horizons_, row.origin, kept);
       are_gc_horizons_replaced_ = true;
-    });
+    }
     shard->retire_idle_origins(old);
     shard->stubs().forget_up_to(old);
     trim_stubs(*shard);
