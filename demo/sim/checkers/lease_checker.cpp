@@ -73,12 +73,16 @@ void LeaseChecker::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id,
   leases.holders.erase(holder);
 }
 
-/// Counts a load that ends now for the claims that have waited for it.
+/// Counts a load that ends now for the claims that have waited for it. Loads that ran side by side, as after a change
+/// of owners, count once.
 void LeaseChecker::count_load(const Holder& holder, KeyHash hash) {
   for (auto& [node, waits] : waits_) {
     if (world_.region(node) != world_.region(holder.node)) continue;
     for (Wait& wait : waits) {
-      if (wait.hash == hash && world_.now() - std::max(wait.at, holder.since) > Us{overlap_min}) ++wait.loads;
+      if (wait.hash != hash || holder.since < wait.last_load_ended) continue;
+      if (world_.now() - std::max(wait.at, holder.since) <= Us{overlap_min}) continue;
+      ++wait.loads;
+      wait.last_load_ended = world_.now();
     }
   }
 }

@@ -39,6 +39,7 @@ class LeaseChecker final : public RuleChecker {
     Us at{};
     std::optional<std::size_t> membership;
     unsigned loads = 0;  // The number of loads that this claim has waited for.
+    Us last_load_ended = Us::min();
   };
   struct Holder {
     NodeId node = 0;
