@@ -240,6 +240,7 @@ struct DistantStranger {
   DistantStranger() {
     wires.run(1s);
     wires.set(caller, "k", "41");
+    value = caller.store->peek(caller.store->hash("k")).value().block;
     DistantHolder::drop_values(caller);
     link();
     wires.act(caller, [&](Engine& engine, Now at) { REQUIRE_FALSE(engine.decide(at, increment_of("k"))); });
@@ -257,6 +258,7 @@ struct DistantStranger {
   Wires wires;
   Node& caller = wires.add();
   Wires::Stranger* far = nullptr;
+  crdt::BlockRef value;  // The evicted one.
 };
 
 // Seed 3.
@@ -284,6 +286,18 @@ TEST_CASE_METHOD(DistantStranger, "distant holder: an atomic call outwaits the l
   wires.run(10ms);
   REQUIRE(caller.decisions.size() == 1);
   CHECK(caller.decisions.front().outcome == Outcome::written);
+}
+
+TEST_CASE_METHOD(DistantStranger,
+                 "distant holder: the late answer to an earlier fetch denies no newer version") {
+  wires.run(10ms);
+  const crdt::Meta older = caller.store->peek(caller.store->hash("k")).value().meta;
+  const Stamp newer{Hlc::at(wires.wall(caller)), hello_of(wires, caller).origin};
+  wires.say(*far, Records{.early = true, .records = {{.meta = {older.hash, newer, newer.hlc, 60'000}}}});
+  wires.run(10ms);
+  wires.say(*far, Fetched{.records = {{.meta = older, .block = value}}});
+  wires.run(100ms);
+  CHECK(caller.decisions.empty());
 }
 
 // Seed 647009561.
