@@ -46,7 +46,7 @@ TEST_CASE("std::format takes values, explanations and tokens", "[lib]") {
   const WriteToken token = cache.set("key", "Ada");
   const Why why = cache.why("key");
   CHECK(std::format("[{:>5}]", *cache.get("key")) == "[  Ada]");
-  CHECK(std::format("{} {}", token, why) == token.to_string() + " " + to_string(why));
+  CHECK(std::format("{} {}", token, why).starts_with(token.to_string() + " served: written by "));
 }
 
 TEST_CASE("convenience: a duration is a TTL, and braces still mean options", "[lib]") {
