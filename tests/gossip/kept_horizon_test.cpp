@@ -173,6 +173,28 @@ TEST_CASE_METHOD(Cluster, "kept horizons: a peer with other lists learns of ever
   CHECK(wires.get(y, "session") == "-");
 }
 
+// Seed 722360419.
+TEST_CASE_METHOD(Cluster,
+                 "kept horizons: a peer with other lists gets no session confirmed below a hidden horizon",
+                 "[resync]") {
+  Setup forgetful = keeping("eu");
+  forgetful.store.stub_slots = 0;
+  auto& x = wires.add(forgetful);
+  auto& y = wires.add(joining({&x}, keeping("us", "lock")));
+  settle(wires, x, y);
+  wires.set(x, "session", "v");
+  run(2s);
+  wires.cut(x, y);
+  // The writer may also have logged the session out, and y's new watermark would cover that.
+  const Hlc now = Hlc::at(wires.wall(x));
+  const geolru::crdt::Meta erase{x.store->hash("row"), {now, Origin{77}}, now, 60'000, true, true};
+  x.store->apply({.meta = erase}, x.store->clock().admit(now, wires.wall(x)).value(), {}, wires.wall(x));
+  wires.heal();
+  run(20s);
+  REQUIRE(closed_at(y, Origin{77}) >= now);
+  CHECK(wires.get(y, "session") == "-");
+}
+
 TEST_CASE("kept horizons: a member of protocol 13 is told no alias, and gets a watermark for one",
           "[resync]") {
   Wires wires;
