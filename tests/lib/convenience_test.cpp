@@ -47,6 +47,8 @@ TEST_CASE("std::format takes values, explanations and tokens", "[lib]") {
   const Why why = cache.why("key");
   CHECK(std::format("[{:>5}]", *cache.get("key")) == "[  Ada]");
   CHECK(std::format("{} {}", token, why).starts_with(token.to_string() + " served: written by "));
+  const Why ageless = cache.why("absent");  // The text of a written key has its age, which changes.
+  CHECK(std::format("{} {}", token, ageless) == token.to_string() + " " + to_string(ageless));
 }
 
 TEST_CASE("convenience: a duration is a TTL, and braces still mean options", "[lib]") {
