@@ -61,10 +61,8 @@ bool must_beat_restamps(const Meta& held, const AmendmentWish& wish, const Amend
 Hlc time_after(const Meta& held, const Attributes& attributes, const AmendmentWish& wish, bool gets_first_ttl,
                const AmendmentRules& rules) {
   if (gets_first_ttl) return {(held.as_of.raw + first_ttl_step(held.as_of, rules)) | 1};
-  if (wish.changes_value) {
-    const Hlc place = wish.is_increment ? Hlc{} : place_by_age(held.as_of.ms(), rules.now);
-    return {std::max(held.as_of.raw + change_step, place.raw) | 1};
-  }
+  if (wish.changes_value)
+    return {std::max(held.as_of.raw + change_step, place_by_age(held.as_of.ms(), rules.now).raw) | 1};
   if (must_beat_restamps(held, wish, rules)) return {(held.as_of.raw + far_touch_step) | 1};
   // Records of one version must have equal attributes, and the end of a fresh period would differ.
   return attributes.fresh_for() ? load_time_after(held.as_of) : time_of_touch(held, rules.self);
@@ -73,7 +71,8 @@ Hlc time_after(const Meta& held, const Attributes& attributes, const AmendmentWi
 /// Returns how long after its version the amended entry may live.
 Ms lifetime_max_for(const Meta& held, const AmendmentWish& wish, const TtlCap& cap) {
   const Ms had = held.lifetime(), wanted = wish.ttl.value_or(had);
-  // Without a cap, only a counter needs to stay recognisable as having no TTL. A session is renewed less if it does not.
+  // The standard lifetime marks an entry as having no TTL. Without a cap, a session that is given that TTL does without
+  // the mark, because keeping it would raise the session's version at each renewal.
   if (wanted == cap.standard() && had <= wanted && (cap.is_set() || !wish.ttl || !wish.is_no_counter))
     return wanted;
   // A far entry stays far unless even a renewal by half of the span reaches its TTL.
@@ -149,6 +148,20 @@ Amendment plan_amendment(const Meta& held, const Attributes& attributes, const A
       ending_at(has_ttl ? end_from(as_of.ms()) : as_of.ms() + limit, as_of, held, kept, rules.now);
   planned.gets_first_ttl = gets_first_ttl;
   return planned;
+}
+
+Amendment plan_emptied_hash(const Meta& held, const Attributes& attributes, const AmendmentRules& rules) {
+  const Hlc as_of = time_after(held, attributes, {.changes_value = true}, false, rules);
+  return plan_successor(as_of, held, {.tags = attributes.tags(), .is_absent = true, .is_hash = true}, rules);
+}
+
+Amendment plan_successor(Hlc as_of, const Meta& source, const EntryOptions& options,
+                         const AmendmentRules& rules) {
+  const bool has_ttl = !rules.cap.is_unlimited(source.lifetime());
+  WallMs expires =
+      as_of.ms() + (has_ttl ? rules.cap.limited(source.expires() - as_of.ms()) : source.lifetime());
+  if (options.is_absent) expires = std::min(expires, rules.now + rules.cap.standard());
+  return ending_at(expires, as_of, source, options, rules.now);
 }
 
 EntryOptions options_of(const Attributes& attributes, Ms ttl) {

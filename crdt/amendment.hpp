@@ -6,10 +6,10 @@
 // of the version that it read. A set, erase or clear of a later millisecond beats the amended value, and
 // therefore beats the amendment too. Only writers apply these rules, and the merge knows nothing of them.
 //
-// The 65,536 ticks of that millisecond order concurrent amendments. A touch moves at most two ticks, and an
-// increment 16. Any other change moves to a tick that rises with the value's age, so that it beats earlier
-// changes and many touches. Touches cannot do likewise, because they would then undo changes. Instead, a member
-// repeats a touch that has lost to an older one; see `time_to_repeat`.
+// The 65,536 ticks of that millisecond order concurrent amendments. A touch moves at most two ticks. A change
+// moves to a tick that rises with the value's age, so that it beats earlier changes and many touches. Touches
+// cannot do likewise, because they would then undo changes. Instead, a member repeats a touch that has lost to an
+// older one; see `time_to_repeat`. That order discards the loser only if it cannot be joined; see lineage/join.hpp.
 //
 // An entry "has no TTL" if it has no expiry, or exactly the lifetime of a write that names none; see ttl_cap.hpp.
 #pragma once
@@ -45,8 +45,6 @@ struct AmendmentWish {
   /// The entry is a session or a row, so its first TTL takes only the step of a touch. A counter's first TTL
   /// takes a larger step, in order to beat concurrent increments.
   bool is_no_counter = false;
-  /// An increment takes a fixed step, so that the region with more increments wins, and not the later one.
-  bool is_increment = false;
 };
 
 /// The state of the amending node.
@@ -72,6 +70,14 @@ struct Amendment {
 /// the length of the stale period.
 [[nodiscard]] Amendment plan_amendment(const Meta& held, const Attributes& attributes,
                                        const AmendmentWish& wish, const AmendmentRules& rules);
+
+/// Plans the hidden entry that follows a hash which has lost its last field. It stays for at most the standard TTL.
+[[nodiscard]] Amendment plan_emptied_hash(const Meta& held, const Attributes& attributes,
+                                          const AmendmentRules& rules);
+
+/// Plans a record at `as_of` that ends when `source` does, and has these `options`.
+[[nodiscard]] Amendment plan_successor(Hlc as_of, const Meta& source, const EntryOptions& options,
+                                       const AmendmentRules& rules);
 
 /// Returns the lowest version time at which a new record of `self` beats `held`.
 [[nodiscard]] Hlc time_of_touch(const Meta& held, Origin self);

@@ -13,7 +13,7 @@ Tags Attributes::tags() const {
 bool are_valid_attributes(std::string_view bytes, std::size_t value_bytes) {
   if (bytes.empty()) return true;
   const Attributes attributes{bytes};
-  if (attributes.head() == 0 || (attributes.is_hash() && attributes.is_absent())) return false;
+  if (attributes.head() == 0) return false;
   if (attributes.tag_count() > Tags::size_max || bytes.size() != Attributes::size_for(bytes[0])) return false;
   for (std::size_t i = 1; i < attributes.tag_count(); ++i) {
     if (attributes.tag(i - 1) >= attributes.tag(i)) return false;

@@ -27,6 +27,12 @@ bool awaits_value(const HeldRecord& held) {
          (held.absence == Absence::never_came || held.absence == Absence::doubtful);
 }
 
+/// Considers everything but tag erases.
+bool is_in_force(const HeldRecord& held, const Incoming& incoming, const MergeFacts& facts) {
+  return may_keep_value(incoming, facts) && !is_doubtful(held, incoming, facts) &&
+         incoming.meta.version() > facts.cleared;
+}
+
 }  // namespace
 
 bool may_keep_value(const Incoming& incoming, const MergeFacts& facts) {
@@ -34,17 +40,19 @@ bool may_keep_value(const Incoming& incoming, const MergeFacts& facts) {
          incoming.meta.stamp.hlc > facts.unsafe_up_to;
 }
 
+bool is_servable(const HeldRecord& held, const Incoming& incoming, const MergeFacts& facts) {
+  return is_in_force(held, incoming, facts) && !facts.is_tag_erased;
+}
+
 Merged merge(const HeldRecord& held, const Incoming& incoming, const MergeFacts& facts) {
   const std::weak_ordering order = compare(held.record, incoming);
   if (order > 0) return {Merged::Holds::held_record};
 
-  const bool doubts = is_doubtful(held, incoming, facts);
-  const bool has_value =
-      may_keep_value(incoming, facts) && !doubts && incoming.meta.version() > facts.cleared;
+  const bool has_value = is_in_force(held, incoming, facts);
   if (order == 0 && !(has_value && awaits_value(held))) return {Merged::Holds::held_record};
 
   if (!has_value) {
-    const Absence absence = doubts ? Absence::doubtful : Absence::never_came;
+    const Absence absence = is_doubtful(held, incoming, facts) ? Absence::doubtful : Absence::never_came;
     return {Merged::Holds::incoming_stub, facts.no_space.value_or(absence)};
   }
   if (facts.is_tag_erased) return {Merged::Holds::incoming_stub, Absence::tag_erased};

@@ -47,6 +47,9 @@ struct Merged {
 /// Returns what the key holds once `incoming` has met `held`.
 [[nodiscard]] Merged merge(const HeldRecord& held, const Incoming& incoming, const MergeFacts& facts);
 
+/// Returns whether the incoming value could be served if it won.
+[[nodiscard]] bool is_servable(const HeldRecord& held, const Incoming& incoming, const MergeFacts& facts);
+
 /// Returns false if `merge` discards the incoming value whatever the key holds. Reads only `now`,
 /// `unsafe_up_to` and `no_space`, so a store can ask, and copy the value, before it takes a lock.
 [[nodiscard]] bool may_keep_value(const Incoming& incoming, const MergeFacts& facts);

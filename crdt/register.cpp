@@ -37,7 +37,8 @@ std::weak_ordering compare(const Incoming& a, const Incoming& b) {
   if (const auto order = value_hash(a) <=> value_hash(b); order != 0) return order;
   if (const auto order = a.key <=> b.key; order != 0) return order;
   if (const auto order = a.value <=> b.value; order != 0) return order;
-  return a.attributes <=> b.attributes;
+  if (const auto order = a.attributes <=> b.attributes; order != 0) return order;
+  return a.lineage <=> b.lineage;
 }
 
 }  // namespace geolru::crdt

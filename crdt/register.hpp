@@ -58,6 +58,7 @@ struct Incoming {
   std::uint32_t large_bytes = 0;  ///< Size of a value that the sender holds and sends in chunks; otherwise 0.
   bool is_held = false;           ///< The sender holds the value but omits it.
   std::string_view attributes = {};  ///< The value's attributes, which must be valid; see attributes.hpp.
+  std::string_view lineage = {};     ///< Of a counter or a hash; see lineage/lineage.hpp.
 };
 
 /// Returns a hash that identifies a value, so that its chunks may come from several senders. Never 0.
@@ -68,7 +69,7 @@ struct Incoming {
 ///
 /// The version almost always decides. The stamp comes next, so that a node's later touch replaces its earlier
 /// one of the same version. Only a cloned node makes different records with equal stamps. Among those, a
-/// tombstone wins, then the longer TTL, and then the greater hash of the value, key, value and attributes.
+/// tombstone wins, then the longer TTL, and then the greater hash of the value, key, value, attributes and lineage.
 /// A stub is equivalent to the same record with its value, so a stub never displaces that value.
 [[nodiscard]] std::weak_ordering compare(const Incoming& a, const Incoming& b);
 

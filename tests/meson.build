@@ -84,6 +84,7 @@ crdt_tests = files(
   'crdt/store_copies_test.cpp',
   'crdt/store_drain_test.cpp',
   'crdt/lifetime_test.cpp',
+  'crdt/lineage_test.cpp',
   'crdt/amendment_order_test.cpp',
   'crdt/store_aging_test.cpp',
   'crdt/store_atomic_test.cpp',

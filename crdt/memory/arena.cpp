@@ -21,6 +21,7 @@ namespace {
 constexpr std::size_t link_bytes = 8;  // of a free block; its first two hold the offset of the next
 constexpr std::size_t prefetched_bytes_max = 1'280;
 constexpr unsigned range_log2_max = 42;
+static_assert(range_log2_max - home_log2_bias < 32);
 
 /// A smaller cache takes its blocks from the heap: a slab for each size would be many times its capacity.
 constexpr std::size_t capacity_in_range_min = 1024 * 1024;
@@ -80,7 +81,8 @@ void Arena::abandon() noexcept {
 }
 
 Arena& Arena::of(const void* block, Home home) {
-  return *reinterpret_cast<const Owner*>(AddressRange::begin_of(block, static_cast<unsigned>(home)))->arena;
+  const unsigned log2 = static_cast<unsigned>(home) + home_log2_bias;
+  return *reinterpret_cast<const Owner*>(AddressRange::begin_of(block, log2))->arena;
 }
 
 void* Arena::allocate(std::size_t bytes, Home& home) {
@@ -101,7 +103,7 @@ void* Arena::allocate(std::size_t bytes, Home& home) {
 }
 
 void* Arena::allocate(std::size_t bytes, Home& home, bool any_stripe) noexcept {
-  home = is_mapped(bytes) ? Home::mapped : Home{static_cast<std::uint8_t>(range_.log2())};
+  home = is_mapped(bytes) ? Home::mapped : Home{static_cast<std::uint8_t>(range_.log2() - home_log2_bias)};
   if (bytes <= SizeClass::bytes_max) return allocate_in_slab(SizeClass::of(bytes), any_stripe);
   return allocate_paged(bytes);
 }

@@ -28,8 +28,9 @@
 namespace geolru::crdt {
 
 /// Where a block lies, as stored in its header: on the heap, in a mapping of its own, or in an arena. Any
-/// other value is the log2 of that arena's range.
+/// other value is the log2 of that arena's range, less `home_log2_bias` so that it fits into five bits.
 enum class Home : std::uint8_t { heap = 0, mapped = 1 };
+inline constexpr unsigned home_log2_bias = 16;
 
 class Arena {
  public:

@@ -8,14 +8,15 @@ namespace geolru::crdt {
 namespace {
 
 std::size_t content_bytes(std::string_view key, std::string_view value, bool is_load,
-                          std::string_view attributes) {
-  return key.size() + value.size() + Block::stamp_bytes(is_load) + attributes.size();
+                          std::string_view attributes, std::string_view lineage) {
+  return key.size() + value.size() + Block::stamp_bytes(is_load) + attributes.size() +
+         Block::lineage_bytes(lineage);
 }
 
 }  // namespace
 
 Block* Block::make_in(void* memory, Home home, std::string_view key, std::string_view value, bool is_load,
-                      std::string_view attributes) {
+                      std::string_view attributes, std::string_view lineage) {
   static_assert(offsetof(Block, key_size_) + sizeof key_size_ == header_bytes);
   static_assert(SizeClass::bytes_min >= sizeof(Block));
   static_assert(limits::value_bytes_max < 1 << 24 && limits::key_bytes_max < 1 << 16);
@@ -25,29 +26,35 @@ Block* Block::make_in(void* memory, Home home, std::string_view key, std::string
   char* to = block->bytes();
   if (!key.empty()) std::memcpy(to, key.data(), key.size());
   if (!value.empty()) std::memcpy(to + key.size(), value.data(), value.size());
-  if (!attributes.empty())
-    std::memcpy(to + key.size() + value.size() + stamp_bytes(is_load), attributes.data(), attributes.size());
+  to += key.size() + value.size() + stamp_bytes(is_load);
+  if (!attributes.empty()) std::memcpy(to, attributes.data(), attributes.size());
+  if (!lineage.empty()) {
+    block->shape_ |= lineage_flag;
+    sized::put(to + attributes.size(), lineage);
+  }
   tsan::note_release(block);  // A reader that finds the block without a lock acquires it.
   return block;
 }
 
 Block* Block::make(Arena& arena, std::string_view key, std::string_view value, bool is_load,
-                   std::string_view attributes) {
+                   std::string_view attributes, std::string_view lineage) {
   Home home{};
-  void* const memory = arena.allocate(header_bytes + content_bytes(key, value, is_load, attributes), home);
-  return make_in(memory, home, key, value, is_load, attributes);
+  void* const memory =
+      arena.allocate(header_bytes + content_bytes(key, value, is_load, attributes, lineage), home);
+  return make_in(memory, home, key, value, is_load, attributes, lineage);
 }
 
-Block* Block::make(std::string_view key, std::string_view value, bool is_load, std::string_view attributes) {
-  void* const memory = ::operator new(footprint(content_bytes(key, value, is_load, attributes)));
-  return make_in(memory, Home::heap, key, value, is_load, attributes);
+Block* Block::make(std::string_view key, std::string_view value, bool is_load, std::string_view attributes,
+                   std::string_view lineage) {
+  void* const memory = ::operator new(footprint(content_bytes(key, value, is_load, attributes, lineage)));
+  return make_in(memory, Home::heap, key, value, is_load, attributes, lineage);
 }
 
 Block* Block::make_moved(Arena& arena) const noexcept {
   Home home{};
   void* const memory = arena.allocate_to_move(bytes_in_all(), home);
   if (memory == nullptr) return nullptr;
-  Block* const moved = make_in(memory, home, key(), value(), is_load(), attributes().bytes());
+  Block* const moved = make_in(memory, home, key(), value(), is_load(), attributes().bytes(), lineage());
   moved->set_write(as_of(), stamp(), ttl_ms(), origin());
   moved->kept_ = kept_;
   moved->note_use(use());

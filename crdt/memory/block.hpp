@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "crdt/attributes.hpp"
+#include "crdt/base/sized.hpp"
 #include "crdt/lifetime.hpp"
 #include "crdt/memory/arena.hpp"
 #include "crdt/memory/retired.hpp"
@@ -34,10 +35,11 @@ class Block {
   /// Returns a new block with one reference, which the caller owns. If `is_load` is set, the block has extra
   /// space for the stamp. `attributes` must be valid. Throws std::bad_alloc.
   [[nodiscard]] static Block* make(Arena& arena, std::string_view key, std::string_view value,
-                                   bool is_load = false, std::string_view attributes = {});
+                                   bool is_load = false, std::string_view attributes = {},
+                                   std::string_view lineage = {});
   /// Like the above, for a block that belongs to no cache. Allocates on the heap.
   [[nodiscard]] static Block* make(std::string_view key, std::string_view value, bool is_load = false,
-                                   std::string_view attributes = {});
+                                   std::string_view attributes = {}, std::string_view lineage = {});
 
   // -- Before it is published ------------------------------------------------------------------------
 
@@ -110,10 +112,14 @@ class Block {
   [[nodiscard]] bool has_attributes() const { return (shape_ & attributes_flag) != 0; }
   [[nodiscard]] Attributes attributes() const {
     if (!has_attributes()) return {};
-    const char* const first = bytes() + content().size() + stamp_bytes(is_load());
-    return Attributes{{first, Attributes::size_for(*first)}};
+    return Attributes{{extras(), Attributes::size_for(*extras())}};
   }
-  /// Whether the entry records that the source has no value for the key.
+  /// A lineage is no attribute, so a read of a counter takes the path of a plain hit.
+  [[nodiscard]] bool has_lineage() const { return (shape_ & lineage_flag) != 0; }
+  [[nodiscard]] std::string_view lineage() const {
+    return has_lineage() ? sized::at(extras() + attributes().bytes().size()) : std::string_view{};
+  }
+  /// Whether reads miss the entry, because the source has no value for the key, or because it is a hash without fields.
   [[nodiscard]] bool is_absent() const { return attributes().is_absent(); }
   [[nodiscard]] bool is_hash() const { return attributes().is_hash(); }
   /// Returns the logical expiry. From then until `expires()`, the entry is stale.
@@ -144,6 +150,10 @@ class Block {
   }
   /// Returns the bytes that a block has between its value and its attributes.
   [[nodiscard]] static constexpr std::size_t stamp_bytes(bool is_load) { return is_load ? sizeof(Hlc) : 0; }
+  /// Returns the bytes that this lineage takes in a block or a message.
+  [[nodiscard]] static constexpr std::size_t lineage_bytes(std::string_view lineage) {
+    return lineage.empty() ? 0 : sized::prefix_bytes + lineage.size();
+  }
   /// Whether only the cache refers to the block. A reader may take a reference right after.
   [[nodiscard]] bool is_unshared() const { return refs_.load(std::memory_order_relaxed) == 1; }
 
@@ -157,11 +167,12 @@ class Block {
   }
 
  private:
-  // The header is followed by the key, the value, the stamp of a load, and the attributes.
+  // The header is followed by the key, the value, the stamp of a load, the attributes and the lineage.
   static constexpr std::size_t header_bytes = 34;
-  // The parts of `shape_`. The home is in the highest six bits, which hold any log2 of addresses.
-  static constexpr std::uint32_t value_size_mask = 0xffffff, load_flag = 1 << 24, attributes_flag = 1 << 25;
-  static constexpr unsigned home_shift = 26;
+  // The parts of `shape_`. The home is in the highest five bits.
+  static constexpr std::uint32_t value_size_mask = 0xffffff, load_flag = 1 << 24, attributes_flag = 1 << 25,
+                                 lineage_flag = 1 << 26;
+  static constexpr unsigned home_shift = 27;
   // The parts of `Kept::provenance`.
   static constexpr std::uint8_t provenance_mask = 0x07, dated_flag = 0x08, kept_flag = 0x10,
                                 staleness_flag = 0x20, unowned_flag = 0x40, queued_flag = 0x80;
@@ -175,14 +186,17 @@ class Block {
                static_cast<std::uint32_t>(home) << home_shift},
         key_size_{key_size} {}
   [[nodiscard]] static Block* make_in(void* memory, Home home, std::string_view key, std::string_view value,
-                                      bool is_load, std::string_view attributes);
+                                      bool is_load, std::string_view attributes, std::string_view lineage);
   [[nodiscard]] Home home() const { return Home{static_cast<std::uint8_t>(shape_ >> home_shift)}; }
   [[nodiscard]] std::size_t value_size() const { return shape_ & value_size_mask; }
   [[nodiscard]] std::size_t bytes_in_all() const {
-    if ((shape_ & (load_flag | attributes_flag)) == 0) [[likely]]
+    if ((shape_ & (load_flag | attributes_flag | lineage_flag)) == 0) [[likely]]
       return header_bytes + content().size();
-    return header_bytes + content().size() + stamp_bytes(is_load()) + attributes().bytes().size();
+    return header_bytes + content().size() + stamp_bytes(is_load()) + attributes().bytes().size() +
+           (has_lineage() ? sized::prefix_bytes + lineage().size() : 0);
   }
+  /// Returns where the attributes and the lineage begin.
+  [[nodiscard]] const char* extras() const { return bytes() + content().size() + stamp_bytes(is_load()); }
   [[nodiscard]] bool is_load() const { return (shape_ & load_flag) != 0; }
   [[nodiscard]] const char* bytes() const { return reinterpret_cast<const char*>(this) + header_bytes; }
   [[nodiscard]] char* bytes() { return reinterpret_cast<char*>(this) + header_bytes; }

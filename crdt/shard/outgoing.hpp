@@ -25,6 +25,7 @@ struct Outgoing {
     held.key = block->key();
     held.value = block->value();
     held.attributes = block->attributes().bytes();
+    held.lineage = block->lineage();
   }
   return held;
 }

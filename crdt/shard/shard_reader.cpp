@@ -17,7 +17,8 @@ constexpr std::size_t bytes_per_event_searched = 256;
 void append(Outgoing&& record, std::size_t& bytes, std::vector<Outgoing>& out) {
   const BlockRef& block = record.block;
   std::size_t size = limits::record_overhead_bytes;
-  if (block && !is_large(*block)) size += block->content().size() + block->attributes().bytes().size();
+  if (block && !is_large(*block))
+    size += block->content().size() + block->attributes().bytes().size() + block->lineage().size();
   bytes -= std::min(bytes, size);
   out.push_back(std::move(record));
 }

@@ -1,5 +1,6 @@
 #include "crdt/shard/unsent_values.hpp"
 
+#include <algorithm>
 #include <new>
 
 namespace geolru::crdt {
@@ -18,7 +19,18 @@ namespace geolru::crdt {
     return reserve_.give_back(bytes, Reserve::For::values);
   }
   block_bytes_ += block.footprint();
-  is_empty_.store(false, std::memory_order_relaxed);
+  publish();
+}
+
+[[gnu::noinline]] void UnsentValues::add_unmerged(Place place, const Block& block) noexcept {
+  has_had_unmerged_ = true;
+  add(place, order_of_unmerged(block.stamp()), block);
+  if (find(place) == nullptr) ++unmerged_dropped_;
+}
+
+void UnsentValues::publish() noexcept {
+  awaits_links_.store(!values_.empty() && values_.begin()->first < order_of_unmerged({}),
+                      std::memory_order_relaxed);
 }
 
 const Block* UnsentValues::find(Place place) const {
@@ -35,21 +47,25 @@ UnsentValues::Values::iterator UnsentValues::erase(Values::iterator value) noexc
   block_bytes_ -= footprint;
   reserve_.give_back(footprint + overhead_bytes, Reserve::For::values);
   by_place_.erase(value->second.place);
-  if (by_place_.empty()) {
-    decltype(by_place_){}.swap(by_place_);  // Frees the buckets.
-    is_empty_.store(true, std::memory_order_relaxed);
-  }
-  return values_.erase(value);
+  if (by_place_.empty()) decltype(by_place_){}.swap(by_place_);  // Frees the buckets.
+  value = values_.erase(value);
+  publish();
+  return value;
 }
 
 void UnsentValues::set_streamed(Streamed streamed) noexcept {
   streamed_ = streamed;
-  for (auto value = values_.begin(); value != values_.end() && value->first < streamed.next;)
+  const std::uint64_t end = std::min(streamed.next, order_of_unmerged({}));
+  for (auto value = values_.begin(); value != values_.end() && value->first < end;)
     value = streamed.covers(value->first, *value->second.block) ? erase(value) : std::next(value);
 }
 
 void UnsentValues::evict_to_fit(std::size_t bytes, Reserve::For use) noexcept {
-  while (!values_.empty() && reserve_.must_drop_values(bytes, use)) erase(values_.begin());
+  while (!values_.empty() && reserve_.must_drop_values(bytes, use)) {
+    const auto unmerged = values_.lower_bound(order_of_unmerged({}));
+    unmerged_dropped_ += unmerged != values_.end();
+    erase(unmerged != values_.end() ? unmerged : values_.begin());
+  }
 }
 
 void UnsentValues::clear() noexcept {

@@ -3,6 +3,9 @@
 //
 // Their keys are ordinary stubs, so readers miss them, and the values do not count against the capacity. A
 // link that reaches such a stub sends the value from here.
+//
+// A value with a lineage is *unmerged* until all peers have acknowledged it, and stays that long. Its stub alone would
+// replace a peer's concurrent value without a join. A full reserve drops these values first.
 #pragma once
 
 #include <atomic>
@@ -39,6 +42,14 @@ class UnsentValues {
   /// Keeps the value of an entry that is being evicted, and whose last change, `event`, is awaited. If the
   /// reserve is full, the oldest values of this shard are dropped for it. Without memory it keeps nothing.
   void add(Place place, std::uint64_t event, const Block& block) noexcept;
+  /// Like `add`, for an unmerged value.
+  void add_unmerged(Place place, const Block& block) noexcept;
+  /// Drops the unmerged values up to the stamp `up_to` whose place `is_acknowledged`.
+  void release_unmerged(Hlc up_to, auto is_acknowledged) noexcept {
+    for (auto value = values_.lower_bound(order_of_unmerged({}));
+         value != values_.end() && value->first <= order_of_unmerged(up_to);)
+      value = is_acknowledged(value->second.place) ? erase(value) : std::next(value);
+  }
   /// Returns whether a link still needs the value of an entry whose last change is `event`.
   [[nodiscard]] bool is_awaited(std::uint64_t event, const Block& block) const {
     return !streamed_.covers(event, block);
@@ -68,7 +79,11 @@ class UnsentValues {
   [[nodiscard]] std::size_t bytes() const { return block_bytes_ + values_.size() * overhead_bytes; }
   [[nodiscard]] std::size_t block_bytes() const { return block_bytes_; }
   /// May be called without the lock.
-  [[nodiscard]] bool empty() const { return is_empty_.load(std::memory_order_relaxed); }
+  [[nodiscard]] bool awaits_links() const { return awaits_links_.load(std::memory_order_relaxed); }
+  [[nodiscard]] bool empty() const { return values_.empty(); }
+  [[nodiscard]] bool has_had_unmerged() const { return has_had_unmerged_; }
+  /// Returns the number of unmerged values for which the reserve had no room.
+  [[nodiscard]] std::uint64_t unmerged_dropped() const { return unmerged_dropped_; }
 
  private:
   /// One node in each of the two maps, and a bucket.
@@ -80,6 +95,11 @@ class UnsentValues {
   };
   using Values = std::multimap<std::uint64_t, Value>;
 
+  /// The unmerged values follow all events, in the order of their stamps.
+  [[nodiscard]] static constexpr std::uint64_t order_of_unmerged(Hlc stamp) {
+    return std::uint64_t{1} << 63 | stamp.raw >> 1;
+  }
+  void publish() noexcept;
   void erase(Place place) noexcept;
   Values::iterator erase(Values::iterator value) noexcept;
 
@@ -89,7 +109,9 @@ class UnsentValues {
   // Indexes the elements of `values_`. Never iterated.
   std::unordered_map<Place, Values::iterator> by_place_;
   std::size_t block_bytes_ = 0;
-  std::atomic<bool> is_empty_{true};
+  std::uint64_t unmerged_dropped_ = 0;
+  bool has_had_unmerged_ = false;
+  std::atomic<bool> awaits_links_{false};
 };
 
 }  // namespace geolru::crdt

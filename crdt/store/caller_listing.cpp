@@ -118,6 +118,8 @@ Explanation CallerStore::explain_slot(std::string_view key, WallMs wall) {
     explanation.absence = Absence::doubtful;
   } else if (known.block()->key() != key) {
     explanation.state = Explanation::State::other_key;
+  } else if (known.block()->is_absent() && known.block()->is_hash()) {
+    explanation.state = Explanation::State::erased;
   } else {
     explanation.state =
         known.block()->is_absent() ? Explanation::State::known_absent : Explanation::State::served;

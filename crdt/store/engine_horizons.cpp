@@ -1,6 +1,8 @@
 // crdt/store/engine_horizons.cpp – the GC horizons, which stand for the writes that a store has forgotten. A
 // resync adopts those of a peer, and drops the values that those writes may have replaced.
 #include <algorithm>
+#include <optional>
+#include <ranges>
 
 #include "crdt/store/engine_store.hpp"
 #include "crdt/store/store_hold.hpp"
@@ -21,6 +23,10 @@ void fold_gc_horizons(Stamps& gc_horizons) {
     return gc_horizon.second <= up_to && gc_horizon.first != Origin::others;
   });
   raise_stamp(gc_horizons, Origin::others, up_to);
+}
+
+Hlc highest_of(const std::shared_ptr<const Stamps>& stamps) {
+  return stamps && !stamps->empty() ? std::ranges::max(*stamps | std::views::values) : Hlc{};
 }
 
 }  // namespace
@@ -55,7 +61,14 @@ void EngineStore::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks
 
 void EngineStore::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged,
                                       const std::shared_ptr<const Stamps>& provisional) {
-  each_shard([&](Shard& shard) { shard.stubs().keep_unacknowledged(acknowledged, provisional); });
+  std::optional<Hlc> highest;
+  each_shard([&](Shard& shard) {
+    shard.stubs().keep_unacknowledged(acknowledged, provisional);
+    if (shard.unsent().empty()) return;
+    if (!highest)
+      highest = acknowledged ? std::max(highest_of(acknowledged), highest_of(provisional)) : clock_.last();
+    shard.release_unmerged(*highest);
+  });
 }
 
 StubPressure EngineStore::stub_pressure() {

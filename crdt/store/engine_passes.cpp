@@ -96,7 +96,13 @@ void EngineStore::keep_unsent(std::span<const Streamed> streamed) {
 
 bool EngineStore::has_unsent_values() const {
   return reserve_->taken() != 0 &&
-         std::ranges::any_of(shards_, [](const auto& shard) { return !shard->unsent().empty(); });
+         std::ranges::any_of(shards_, [](const auto& shard) { return shard->unsent().awaits_links(); });
+}
+
+bool EngineStore::has_evicted_unmerged() {
+  bool has_evicted_any = false;
+  each_shard([&](Shard& shard) { has_evicted_any = has_evicted_any || shard.unsent().has_had_unmerged(); });
+  return has_evicted_any;
 }
 
 bool EngineStore::resume(AuditSums& sums, std::size_t slots) {

@@ -52,7 +52,8 @@ bool EngineStore::restamp_far_entries(ScanPoint& at, bool only_overdue, WallMs w
 
 void EngineStore::restamp(const Block& entry, WallMs wall) {
   const LookupKey key = lookup_key(hash(entry.key()), entry.key());
-  BlockRef block{Block::make(*arena_, entry.key(), entry.value(), true, entry.attributes().bytes())};
+  BlockRef block{
+      Block::make(*arena_, entry.key(), entry.value(), true, entry.attributes().bytes(), entry.lineage())};
   commit(key, [&](Shard& shard) -> std::optional<Stored> {
     const Known known = shard.find(key);
     // A resync drops an old value unless the peer confirms exactly its version.

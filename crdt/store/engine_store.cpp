@@ -9,8 +9,13 @@ namespace {
 
 /// Returns the bytes that the record's block needs after its header, once the value has arrived.
 std::size_t bytes_of(const Incoming& in) {
-  return (in.has_value ? in.key.size() + in.value.size() + in.attributes.size() : in.large_bytes) +
+  const std::size_t extras = in.attributes.size() + Block::lineage_bytes(in.lineage);
+  return (in.has_value ? in.key.size() + in.value.size() + extras : in.large_bytes) +
          Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
+}
+
+BlockRef block_of(Arena& arena, const Incoming& in, bool is_backdated) {
+  return BlockRef{Block::make(arena, in.key, in.value, is_backdated, in.attributes, in.lineage)};
 }
 
 /// Returns the record that `merge` takes for the result of `Shard::find`.
@@ -49,8 +54,7 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
   if (in.has_value || in.large_bytes != 0) facts.no_space = why_no_space(key, bytes_of(in));
   // The value is copied before the lock is taken. The copy is seldom wasted.
   BlockRef block;
-  if (may_keep_value(in, facts))
-    block = BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc, in.attributes)};
+  if (may_keep_value(in, facts)) block = block_of(*arena_, in, meta.as_of != meta.stamp.hlc);
   if (is_tag_erase(meta)) prepare_tag_erase(tag_of(meta.hash));
   const Attributes attributes{in.attributes};
   const TagErases tag_erases = tag_erases_of(attributes, meta.as_of);
@@ -67,6 +71,12 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
 
     const bool wins = merged.holds != Merged::Holds::held_record;
     const Meta& before = held.record.meta;
+    const bool may_have_lineage =
+        wins ? !in.lineage.empty() : !held.record.lineage.empty() || !shard.unsent().empty();
+    if (may_have_lineage && rules.may_repeat && before.stamp != meta.stamp) {
+      const Meeting meeting{key, known, held, in, facts, wins, rules.provenance, wall};
+      if (const std::optional<Stored> successor = put_successor(shard, meeting, applied)) return successor;
+    }
     if (wins && before.as_of != before.stamp.hlc && rules.may_repeat) {
       const std::optional<Stored> repeated = repeat_amendment(shard, key, known, in, wall);
       if (repeated) {
@@ -127,10 +137,10 @@ void EngineStore::add_locked_facts(MergeFacts& facts, const Shard& shard, const 
                           .max_drift = options_.max_drift,
                           .applied_before = applied_before_.load(std::memory_order_acquire),
                           .is_own = held->provenance() == Provenance::written};
-  const std::optional<Hlc> as_of =
-      time_to_repeat(as_incoming(shard.meta_of(key, known), held), winner, facts);
+  const Incoming record = as_incoming(shard.meta_of(key, known), held);
+  const std::optional<Hlc> as_of = time_to_repeat(record, winner, facts);
   if (!as_of) return std::nullopt;
-  BlockRef block{Block::make(*arena_, held->key(), held->value(), true, held->attributes().bytes())};
+  BlockRef block = block_of(*arena_, record, true);
   const Meta meta{key.hash, {clock_.tick(wall), self()}, *as_of, held->ttl_ms()};
   Written written;
   return put_own(shard, meta, key, std::move(block), Provenance::written, written);
@@ -184,7 +194,7 @@ Applied EngineStore::revive(const Incoming& in, const ApplyRules& rules, WallMs 
   const TagErases tag_erases = tag_erases_of(attributes, in.meta.as_of);
   // Copied before the lock: it may have megabytes.
   const bool is_load = in.meta.as_of != in.meta.stamp.hlc;
-  BlockRef block{refusal ? nullptr : Block::make(*arena_, in.key, in.value, is_load, in.attributes)};
+  BlockRef block = refusal ? BlockRef{} : block_of(*arena_, in, is_load);
   Applied applied = Applied::unchanged;
   commit(key, [&](Shard& shard) -> std::optional<Stored> {
     if (is_outdated(rules)) return refuse(applied, Applied::outdated);
@@ -200,7 +210,7 @@ Applied EngineStore::revive(const Incoming& in, const ApplyRules& rules, WallMs 
       return Stored{};
     }
     if (is_load != (meta.as_of != meta.stamp.hlc))  // The stub's stamp counts, not the peer's.
-      block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load, in.attributes)};
+      block = block_of(*arena_, in, !is_load);
     // A neighbour may pass on the value of a record that it has relayed from another region.
     const bool is_from_afar =
         rules.is_from_afar || (!rules.is_missed && known.stub->provenance == Provenance::relayed);

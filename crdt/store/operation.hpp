@@ -8,6 +8,7 @@
 
 #include "crdt/amendment.hpp"
 #include "crdt/limits.hpp"
+#include "crdt/lineage/spelling.hpp"
 #include "crdt/memory/block.hpp"
 
 namespace geolru::crdt {
@@ -26,8 +27,8 @@ struct Operation {
     /// Changes the value, and adds as many of `entry.tags` as fit. The new version is just above the old one,
     /// so a concurrent `set` or `erase` normally wins. If the key is absent, acts like `set`.
     amend,
-    set,        ///< An ordinary write.
-    erase,      ///< An ordinary erase.
+    set,    ///< An ordinary write.
+    erase,  ///< An ordinary erase. With `entry.is_hash`, it removes only the fields of the hash that it finds.
     increment,  ///< Like `amend`, with the sum of `amount` and the decimal value.
   };
 
@@ -48,6 +49,10 @@ struct Operation {
   std::optional<WallMs> expires = std::nullopt;
   bool is_save = false;  ///< The erase of a session is no logout, and competes like a set of that session.
   std::optional<Ms> max_ttl = std::nullopt;  ///< That of the caller. Unset: that of the executing node.
+  /// If set, `value` is a number in this spelling, and an `amend` is an addition. For a new entry, `amount` says how much
+  /// of the value was added.
+  Spelling spelling = Spelling::none;
+  std::string_view edited_fields = {};  ///< For a hash; see LineageChange.
 
   /// Returns true if the operation replaces or erases the entry, whatever it is.
   [[nodiscard]] bool is_blind() const {
@@ -125,9 +130,6 @@ struct Decision {
 
 /// Returns a number that differs between any two entries of a key, on every node. It is 0 only for null.
 [[nodiscard]] std::uint64_t identify_entry(const Block* entry);
-
-/// Returns the number that `text` spells, if `std::to_string` would spell it in the same way.
-[[nodiscard]] std::optional<std::int64_t> parse_decimal(std::string_view text);
 
 /// Returns a block on the heap with the value of a record, which must have one.
 [[nodiscard]] BlockRef copy_entry(const Incoming& record);

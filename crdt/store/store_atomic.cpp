@@ -1,12 +1,12 @@
 // crdt/store/store_atomic.cpp – executes operations; see operation.hpp. An operation reads the key, prepares
 // its write without a lock, and commits it if the key is unchanged. Otherwise it begins again.
 #include <algorithm>
-#include <charconv>
 #include <string>
 #include <utility>
 
 #include "crdt/base/mix.hpp"
 #include "crdt/store/operation.hpp"
+#include "crdt/store/sighting.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
@@ -45,33 +45,11 @@ std::uint64_t identify_entry(const Block* entry) {
   return std::max<std::uint64_t>(times ^ hash_content(entry->value()), 1);
 }
 
-std::optional<std::int64_t> parse_decimal(std::string_view text) {
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  const bool has_leading_zero = text.size() > 1 && text[text.front() == '-' ? 1 : 0] == '0';
-  return has_leading_zero ? std::nullopt : std::optional{number};
-}
-
 BlockRef copy_entry(const Incoming& record) {
-  BlockRef copy{Block::make(record.key, record.value, true, record.attributes)};
+  BlockRef copy{Block::make(record.key, record.value, true, record.attributes, record.lineage)};
   copy.get()->set_write(record.meta.as_of, record.meta.stamp.hlc, record.meta.ttl_ms, 0);
   return copy;
 }
-
-/// What an operation finds under its key.
-struct StoreCore::Sighting {
-  std::optional<Meta> meta;
-  BlockRef entry;                              // Null unless a read would hit it.
-  bool is_elsewhere = false;                   // There is no entry here, but another node may have one.
-  std::optional<KeyPast> past = std::nullopt;  // Set if the key's rule applies to the operation.
-  TagErases tag_erases = {};                   // Of the operation's tags.
-
-  [[nodiscard]] bool is_same(const Sighting& other) const {
-    const bool is_same_write = meta && other.meta ? meta->stamp == other.meta->stamp : !meta && !other.meta;
-    return is_same_write && !entry == !other.entry;
-  }
-};
 
 /// The shard must be locked.
 StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const Block* copy, WallMs now) {
@@ -80,12 +58,16 @@ StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const B
   // is, if any GC horizon is above zero.
   if (!known) return {.meta = {}, .entry = {}, .is_elsewhere = gc_floor_.covers(Hlc{1})};
   const Meta meta = shard.meta_of(key, known);
-  if (!shard.may_revive(known, now)) return {meta, BlockRef::share(shard.served(known, key, now))};
-  const bool is_copy = copy != nullptr && copy->has_key(key.key) && copy->as_of() == meta.as_of &&
-                       copy->stamp() == meta.stamp.hlc;
-  if (!is_copy) return {meta, {}, true};
-  const bool is_hit = shard.serves(meta, copy, now) && !copy->is_absent() && copy->fresh_until() > now;
-  return {meta, BlockRef::share(is_hit ? copy : nullptr)};
+  const Block* value = known.block();
+  if (shard.may_revive(known, now)) {
+    const bool is_copy = copy != nullptr && copy->has_key(key.key) && copy->as_of() == meta.as_of &&
+                         copy->stamp() == meta.stamp.hlc;
+    if (!is_copy) return {meta, {}, true};
+    value = copy;
+  }
+  if (!shard.serves(meta, value, now) || !value->has_key(key.key)) return {meta, {}};
+  if (Shard::has_fresh_value(*value, now)) return {meta, BlockRef::share(value)};
+  return {meta, {}, false, BlockRef::share(value->is_absent() && value->is_hash() ? value : nullptr)};
 }
 
 /// The shard must be locked.
@@ -122,6 +104,9 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
   KeyRule rule = options_.key_rules.of(operation.key);
   // An add saves no session that a request has read. It often takes the session's lock, and must not be dropped.
   if (rule == KeyRule::session && operation.condition == Condition::absent) rule = KeyRule::none;
+  // A set replaces whatever there was, and the database orders the changes of its rows.
+  const bool takes_lineage = options_.replicated && rule != KeyRule::database &&
+                             (operation.action != Action::set || operation.condition == Condition::absent);
   for (;;) {
     const WallMs now = clock_.now(wall);
     const TagErases erases = tag_erases_of(operation.entry.tags);
@@ -132,9 +117,11 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
     Sighting seen = sight(shard, key, how.copy, now);
     seen.tag_erases = erases;
     if (!seen.meta && how.holds_all_live_keys && !has_lacked_space()) seen.is_elsewhere = false;
-    if (how.copy != nullptr && seen.entry.get() == how.copy &&
+    if (how.copy != nullptr && (seen.entry.get() == how.copy || seen.emptied.get() == how.copy) &&
         is_tag_erased(how.copy->attributes(), how.copy->as_of(), of_copy))
-      seen.entry = {};
+      seen.entry = seen.emptied = {};
+    seen.takes_lineage = takes_lineage;
+    if (takes_lineage && !seen.entry) seen.ended = last_end_of(shard, key, seen, operation.entry.tags);
     const bool is_set = operation.action == Action::set || (operation.action == Action::amend && !seen.entry);
     const bool is_save = operation.action == Action::erase && operation.is_save && rule == KeyRule::session;
     if (is_save || (is_set && rule != KeyRule::none)) {
@@ -164,7 +151,7 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
   }
 }
 
-/// Plans the record that an operation writes.
+/// Plans the record that an operation writes if its key has no rule.
 Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const bool is_set = operation.action == Action::set;
@@ -179,10 +166,6 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
     return {std::nullopt, plan, now + plan.ttl()};
   }
   const bool keeps_expiry = operation.keeps_expiry && operation.action != Action::expire;
-  const bool is_number = parse_decimal(seen.entry->value()).has_value(), is_listed = has_rule(operation.key);
-  // The server swaps in the sum for the increments of a transaction, a script or a pipeline.
-  const bool is_increment =
-      operation.action == Action::increment || (is_number && !is_listed && parse_decimal(operation.value));
   const AmendmentWish wish{
       .changes_value = operation.action != Action::expire,
       .ttl = keeps_expiry ? std::nullopt : std::optional{ttl},
@@ -191,8 +174,7 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
       .is_hash = operation.entry.is_hash,
       .added_tags = operation.action == Action::amend ? operation.entry.tags : Tags{},
       .added_tags_erased_at = std::max(seen.tag_erases.latest, seen.tag_erases.unknown_up_to),
-      .is_no_counter = is_listed && !is_number,
-      .is_increment = is_increment};
+      .is_no_counter = has_rule(operation.key) && !parse_decimal(seen.entry->value())};
   Amendment planned = plan_amendment(
       *seen.meta, seen.entry->attributes(), wish,
       {callers, options_.max_drift, self(), wall, now, first_ttl_at_.load(std::memory_order_relaxed)});
@@ -211,18 +193,31 @@ Amendment StoreCore::plan_by_rule(const EntryPlan& wish, const KeyPast& past, co
   return planned;
 }
 
+/// The erase of a hash's last field leaves a hidden hash instead of a tombstone, unless a node of release 0.9 would have
+/// to read that.
+Amendment StoreCore::plan_record(const Operation& operation, const Execution& how, const Sighting& seen,
+                                 WallMs wall) {
+  const bool is_erase = operation.action == Action::erase;
+  if (is_erase && operation.entry.is_hash && seen.entry && seen.entry->is_hash() && seen.takes_lineage &&
+      !is_large(*seen.entry) && !has_old_members()) {
+    return plan_emptied_hash(*seen.meta, seen.entry->attributes(),
+                             {cap(operation.max_ttl), options_.max_drift, self(), wall, clock_.now(wall)});
+  }
+  Amendment planned = plan_write(operation, seen, wall);
+  if (!seen.past) return planned;
+  planned = plan_by_rule(planned.plan, *seen.past, how, cap(operation.max_ttl), wall);
+  // Only a tombstone with an even version is a logout.
+  if (is_erase && !planned.as_of) planned.as_of = load_time_after(clock_.last());
+  return planned;
+}
+
 /// Returns nullopt, and changes nothing, if the key has changed since it was seen.
 std::optional<Decision> StoreCore::try_write(const Operation& operation, const Execution& how,
                                              const LookupKey& key, const Sighting& seen, WallMs wall) {
   std::optional<std::string> sum;
   if (operation.action == Action::increment && !(sum = sum_of(seen.entry.get(), operation.amount)))
     return Decision{.outcome = Outcome::declined, .entry = seen.entry, .meta = seen.meta};
-  Amendment planned = plan_write(operation, seen, wall);
-  const TtlCap callers = cap(operation.max_ttl);
-  if (seen.past) planned = plan_by_rule(planned.plan, *seen.past, how, callers, wall);
-  // Only a tombstone with an even version is a logout.
-  if (seen.past && operation.action == Action::erase && !planned.as_of)
-    planned.as_of = load_time_after(clock_.last());
+  Amendment planned = plan_record(operation, how, seen, wall);
   if (how.slack && operation.action == Action::expire) {
     const Ms added = planned.expires - seen.meta->expires();
     const bool is_slight = added >= Ms::zero() && added < std::max(*how.slack, Ms{1});
@@ -232,11 +227,19 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
       return Decision{.outcome = Outcome::kept, .entry = seen.entry, .meta = seen.meta};
   }
 
-  const bool deletes = operation.action == Action::erase || planned.is_dropped;
+  const bool deletes =
+      (operation.action == Action::erase && !Attributes{planned.plan.attributes()}.is_hash()) ||
+      planned.is_dropped;
+  const bool is_ordinary = !planned.as_of;
   Incoming record{.has_value = !deletes, .key = key.key, .attributes = planned.plan.attributes()};
-  record.value = operation.action == Action::expire ? seen.entry->value() : sum ? *sum : operation.value;
+  if (operation.action != Action::erase)
+    record.value = operation.action == Action::expire ? seen.entry->value() : sum ? *sum : operation.value;
+  const std::string lineage = !deletes && seen.takes_lineage
+                                  ? plan_lineage(operation, seen, record.value, planned, wall)
+                                  : std::string{};
+  record.lineage = lineage;
   BlockRef block;
-  if (!deletes) block = make_block(key, record.value, planned.as_of.has_value(), record.attributes);
+  if (!deletes) block = make_block(key, record.value, planned.as_of.has_value(), record.attributes, lineage);
   Decision decision{.outcome = Outcome::written, .taken = deletes ? seen.entry : BlockRef{}};
   // The result has the value even if the store has no room for it.
   if (!deletes && !block) decision.entry = copy_entry(record);
@@ -267,10 +270,10 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
     // cannot reset the flag while this shard is locked. A tag erase can, so the erase count is compared too.
     if (is_clearing_.load(std::memory_order_acquire) || erased_tags_.count() != tag_erases)
       return std::nullopt;
-    Ms ttl = planned.plan.ttl();
-    if (!planned.as_of && !callers.is_unlimited(ttl))
-      ttl = callers.limited(std::max(planned.expires - stamp.hlc.ms(), Ms{1}));
     const Hlc as_of = planned.as_of.value_or(stamp.hlc);
+    Ms ttl = planned.plan.ttl();
+    if (const TtlCap callers = cap(operation.max_ttl); is_ordinary && !callers.is_unlimited(ttl))
+      ttl = callers.limited(std::max(planned.expires - as_of.ms(), Ms{1}));
     const Meta meta{key.hash, stamp, as_of, encode_ttl(as_of.ms(), ttl), deletes};
     Written written;
     const Stored stored = put_own(shard, meta, key, std::move(block), Provenance::written, written);

@@ -115,6 +115,7 @@ StoreStats StoreCore::stats() {
     sum.expirations += shard.expirations();
     sum.stubs_dropped += shard.stubs().dropped();
     sum.shards_walked += shard.scanned;
+    sum.unmerged_values_dropped += shard.unsent().unmerged_dropped();
     if (const Hlc stamp = shard.stubs().oldest(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
   });
   // The arena does not count blocks that lie on the heap.

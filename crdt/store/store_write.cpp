@@ -49,10 +49,10 @@ namespace geolru::crdt {
 
 /// The caller must hold no guard: a large copy takes milliseconds, in which no thread could free a block.
 BlockRef StoreCore::make_block(const LookupKey& key, std::string_view value, bool is_load,
-                               std::string_view attributes) const {
-  if (why_no_space(key, key.key.size() + value.size() + Block::stamp_bytes(is_load) + attributes.size()))
-    return {};
-  return BlockRef{Block::make(*arena_, key.key, value, is_load, attributes)};
+                               std::string_view attributes, std::string_view lineage) const {
+  const std::size_t extras = Block::stamp_bytes(is_load) + attributes.size() + Block::lineage_bytes(lineage);
+  if (why_no_space(key, key.key.size() + value.size() + extras)) return {};
+  return BlockRef{Block::make(*arena_, key.key, value, is_load, attributes, lineage)};
 }
 
 [[gnu::noinline]] std::uint32_t StoreCore::encode_long_ttl(WallMs from, Ms ttl) const {
@@ -91,9 +91,9 @@ Written StoreCore::write(const LookupKey& key, BlockRef&& block, bool deletes, M
   return written;
 }
 
-/// Puts a write or load of this node into its locked shard, queues it for all links, and fills `written`.
+/// Puts a write or load of this node into its locked shard, queues it for the links, and fills `written`.
 StoreCore::Stored StoreCore::put_own(Shard& shard, const Meta& meta, const LookupKey& key, BlockRef&& block,
-                                     Provenance provenance, Written& written) {
+                                     Provenance provenance, Written& written, Streams streams) {
   const bool is_too_large = !meta.deleted && !block;
   shard.loads.record_came(meta.hash, meta.version());
   follower_rows_.record_came(meta);
@@ -102,7 +102,7 @@ StoreCore::Stored StoreCore::put_own(Shard& shard, const Meta& meta, const Looku
                                      {.provenance = provenance,
                                       .at = meta.stamp.hlc.ms(),
                                       .absence = is_too_large ? Absence::too_large : Absence::never_came,
-                                      .streams = Streams::writers});
+                                      .streams = streams});
   if (is_too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
   written = {meta.stamp, meta.expires(), note_change(key.place), meta.deleted, meta.as_of};
   return {put, meta.stamp};

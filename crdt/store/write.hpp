@@ -32,9 +32,12 @@ enum class Applied {
   /// The record won, but became a stub: its value is missing, expired, unsafe, cleared or does not fit.
   stubbed,
   unchanged,  ///< The store already holds the same or a newer record.
-  /// The record lost, because this node has repeated the held amendment above it. The caller must have the links
-  /// send that write.
+  /// This node has repeated an amendment, a set or an erase above the winner. The caller must have the links send that
+  /// write.
   outbid,
+  /// This node has written the join of both records, and queued it only for its neighbours. The caller must `forward`
+  /// the key before a watermark covers that write.
+  joined,
   forgettable,  ///< The record is past retention. Nothing changed.
   refused,      ///< The table of origins is full, or the key does not match its hash. Nothing changed.
   outdated,     ///< A GC horizon rose since the rules were computed. Nothing changed; retry with new rules.
@@ -57,7 +60,8 @@ struct ApplyRules {
   bool is_missed = false;       ///< A local reader waits for the value, so it may evict any entry.
   bool forwards = false;        ///< Like `relay`, but for all links, as if this node had written the key.
   bool precedes_loads = false;  ///< The key's loader has yet to begin, so the record voids no load.
-  bool may_repeat = false;      ///< This node is a member, and may write; see `Applied::outbid`.
+  bool may_repeat =
+      false;  ///< This node is a member, and may write; see `Applied::outbid` and `Applied::joined`.
 
   /// Returns the version up to which the record's value is unsafe under these `lists`.
   [[nodiscard]] Hlc unsafe_for(const Incoming& record, const KeyRules& lists) const {

@@ -11,21 +11,25 @@ namespace geolru::gossip {
 class SelfContainedOperation {
  public:
   explicit SelfContainedOperation(const crdt::Operation& operation)
-      : operation_{operation}, key_{operation.key}, value_{operation.value} {}
+      : operation_{operation},
+        key_{operation.key},
+        value_{operation.value},
+        edited_fields_{operation.edited_fields} {}
 
   /// The result is valid until this object is moved.
   [[nodiscard]] crdt::Operation view() const {
     crdt::Operation operation = operation_;
     operation.key = key_;
     operation.value = value_;
+    operation.edited_fields = edited_fields_;
     return operation;
   }
-  [[nodiscard]] std::size_t bytes() const { return key_.size() + value_.size(); }
+  [[nodiscard]] std::size_t bytes() const { return key_.size() + value_.size() + edited_fields_.size(); }
   void set_lost(std::optional<crdt::Version> lost) { operation_.lost = lost; }
 
  private:
   crdt::Operation operation_;
-  std::string key_, value_;
+  std::string key_, value_, edited_fields_;
 };
 
 /// Returns how long atomic calls and confirmations wait by default. They need a time even if fetches are off.

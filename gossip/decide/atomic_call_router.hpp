@@ -9,6 +9,9 @@
 // A *renewal* gives a session a new TTL. If its decider is silent for so long that the decider must catch up before it
 // decides again (see MemberStallRecovery), the request expires, and this node executes the renewal like a touch.
 //
+// A *count* needs no decider, because concurrent counts merge. While its decider is late, this node executes it, unless
+// the request was already sent.
+//
 // If the decider lacks the key's value, this node supplies or fetches the value. This node reports the value
 // as lost only after every responsive peer has denied holding it.
 #pragma once
@@ -89,6 +92,7 @@ class AtomicCallRouter : Component {
     // True if the call is held up by a missing value, here or at the decider, not by an unreachable decider.
     bool awaits_value = false;
     bool carries_value = false;  // The decider lacks the value, so requests carry it whatever its size.
+    bool is_on_cell = false;     // The key holds a region's share of a count.
     bool is_renewal = false;
     bool seems_paused = false;  // The renewal's last check has found its decider silent for long enough.
     // A decider has answered without executing the call, so no short deadline applies.
@@ -110,6 +114,7 @@ class AtomicCallRouter : Component {
   using Table = std::map<CallId, Call>;
 
   [[nodiscard]] bool is_renewal(const CallRequest& request) const;
+  [[nodiscard]] bool is_count(const Call& call) const;
   [[nodiscard]] bool passes_silent_decider(Now now, Call& call, const Link& link);
   [[nodiscard]] bool is_overdue(const Link& link);
   void note_overdue(Now now, const Link& link, Ms until_passed);

@@ -30,14 +30,14 @@ class LinkActivity {
   /// Called when the socket accepts outgoing bytes, and periodically while no bytes are waiting to be sent.
   void on_taken(SteadyMs now) { taken_at_ = now; }
   void on_needed(SteadyMs now) { needed_at_ = now; }
-  /// Called when the peer is asked for a value or a lease.
+  /// Called when the peer is asked for a value, a lease or a count.
   void on_value_requested(SteadyMs now) { value_requested_at_ = value_requested_at_.value_or(now); }
   /// Called when the peer is told of a large value or requests a chunk of one. It will likely request more.
   void on_chunks_expected(SteadyMs now) { serves_chunks_until_ = now + timing::chunk_request_wait; }
   /// Called when the peer is sent a chunk of a large value other than its first.
   void on_transfer_advanced(SteadyMs now) { transfer_advanced_at_ = now; }
 
-  /// Returns true if the peer has sent nothing for `timeout` since a request for a value or a lease.
+  /// Returns true if the peer has sent nothing for `timeout` since such a request.
   [[nodiscard]] bool is_unresponsive(SteadyMs now, Ms timeout) const {
     return value_requested_at_ && now - *value_requested_at_ >= timeout;
   }

@@ -175,7 +175,11 @@ crdt::Applied Replica::apply(Now now, const crdt::Incoming& record, crdt::Admitt
     kept_losses_.on_origins_dropped(now);
     return crdt::Applied::outdated;
   }
-  if (applied == crdt::Applied::outbid) timers_.now(Timer::pump);
+  if (applied == crdt::Applied::outbid || applied == crdt::Applied::joined) timers_.now(Timer::pump);
+  if (applied == crdt::Applied::joined) {
+    unsent_joins_[record.meta.hash] = store_.clock().last();
+    if (unsent_joins_.size() >= limits::records_per_frame_max) forward_joins();
+  }
   if (applied == crdt::Applied::stubbed && !record.meta.deleted && record.meta.expires() > now.wall) {
     ++values_stubbed_;
     completeness_.on_stub(now, record.meta.hash);
@@ -202,7 +206,8 @@ bool Replica::take_news(Now now, const Link& link, const crdt::Incoming& record,
   rules.relay = false;  // The record will also arrive on the writer's stream, and is relayed then.
   rules.provenance = crdt::Provenance::fetched;
   rules.is_missed = true;
-  return take(now, link, record, *admitted, rules, is_late) == crdt::Applied::stored;
+  const crdt::Applied applied = take(now, link, record, *admitted, rules, is_late);
+  return applied == crdt::Applied::stored || applied == crdt::Applied::joined;
 }
 
 bool Replica::revive(Now now, const Link& link, const crdt::Incoming& record, Revival how) {
@@ -228,6 +233,22 @@ void Replica::note_if_late(Now now, const Stamp& write) {
   if (now.wall - write.hlc.ms() <= crdt::write_late_after || covers(write)) return;
   store_.note_late_news(now.wall);
   if (late_writes_.size() < limits::digest_rows_max) crdt::raise_stamp(late_writes_, write.origin, write.hlc);
+}
+
+/// Skips the keys that this node has written since, because that write is queued for all links.
+void Replica::forward_joins() {
+  for (const auto& [hash, joined_by] : unsent_joins_) {
+    const Stamp held = store_.peek(hash).value_or(crdt::Outgoing{}).meta.stamp;
+    if (held.origin == store_.self() && held.hlc > joined_by) continue;
+    store_.forward(hash);
+    timers_.now(Timer::pump);
+  }
+  unsent_joins_.clear();
+}
+
+Hlc Replica::tick_for_watermark(Now now) {
+  forward_joins();
+  return store_.clock().tick(now.wall);
 }
 
 void Replica::advance_own_to(Now now, Hlc at) {

@@ -2,6 +2,7 @@
 // watermarks, and for giving records to peers. Not thread-safe: the engine serialises all calls.
 #pragma once
 
+#include <map>
 #include <set>
 
 #include <optional>
@@ -130,8 +131,10 @@ class Replica : Component {
 
   // -- Watermarks ------------------------------------------------------------------------------------
 
+  /// Returns a time up to which all writes of this node are queued for all links.
+  [[nodiscard]] Hlc tick_for_watermark(Now now);
   /// Advances this node's own watermark to now. All earlier writes are in the store.
-  void advance_own(Now now) { advance_own_to(now, store_.clock().tick(now.wall)); }
+  void advance_own(Now now) { advance_own_to(now, tick_for_watermark(now)); }
   void advance_own_to(Now now, Hlc at);
   /// Called when this node's clock is found wrong, after which its own watermark stops advancing. Raises that
   /// watermark to the last local write. Otherwise, once a peer had forgotten that write, this node would
@@ -182,6 +185,8 @@ class Replica : Component {
   [[nodiscard]] Hlc announced_part(Origin origin, Hlc horizon);
   [[nodiscard]] crdt::ApplyRules doubts_for(Hlc unsafe, const auto& senders_watermarks);
 
+  void forward_joins();
+
   Watermarks& watermarks_;
   OriginTableEvictor& origin_evictor_;
   const OwnClockQuarantine& clock_skew_;
@@ -195,6 +200,9 @@ class Replica : Component {
   const std::uint64_t lists_fingerprint_ = store_.options().key_rules.fingerprint();
   PerLink<PeerHorizons> peers_{links_};
   std::set<Origin> recent_writers_;
+  // The keys whose joins only the neighbours were sent, each with a time at or after its last join. Other regions get
+  // the same changes from their writers, so a busy key need not send them more than one join in each round.
+  std::map<crdt::KeyHash, Hlc> unsent_joins_;
   Stamps expected_gc_horizons_, expected_kept_horizons_;
   Stamps late_writes_;
   std::uint64_t values_stubbed_ = 0;

@@ -18,7 +18,7 @@ static_assert(std::endian::native == std::endian::little, "fields are copied as 
 /// The bits of a record's first byte.
 namespace flag {
 inline constexpr std::uint8_t has_value = 1, is_deleted = 2, is_backdated = 4, was_read = 8, is_ordinary = 16,
-                              all = 31;
+                              has_lineage = 32, all = 63;
 }
 
 /// The values whose age is above that of the previous class and at most `age_max`. The header lists the

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "crdt/lineage/encoding.hpp"
 #include "gossip/snapshot/blocks.hpp"
 
 namespace geolru::gossip::snapshot {
@@ -199,6 +200,11 @@ SavedRecord take_record(FileBlockReader& in, const crdt::EngineStore& store, Hlc
   to.attributes = in.take_bytes(attributes_size);
   in.require(to.attributes.empty() || crdt::are_valid_attributes(to.attributes, value_size),
              "a record has invalid attributes");
+  if ((flags & flag::has_lineage) != 0) {
+    to.lineage = in.take_bytes(in.take<std::uint32_t>());
+    in.require(crdt::is_valid_lineage(to.lineage, to.value, crdt::Attributes{to.attributes}.is_hash()),
+               "a record has an invalid lineage");
+  }
   to.meta.hash = store.hash(to.key);
   return record;
 }

@@ -30,8 +30,10 @@ inline constexpr std::uint8_t flag_value = 2;
 inline constexpr std::uint8_t flag_large = 4;
 inline constexpr std::uint8_t flag_held = 8;
 inline constexpr std::uint8_t flag_attributed = 16;
+/// Unlike the other flags, this one is added to `flag_value` or `flag_attributed`.
+inline constexpr std::uint8_t flag_lineage = 32;
 
-constexpr bool has_inline_value(std::uint8_t flag) { return flag == flag_value || flag == flag_attributed; }
+constexpr bool has_inline_value(std::uint8_t flag) { return (flag & (flag_value | flag_attributed)) != 0; }
 
 static_assert(limits::key_bytes_max <= 0xffff, "key sizes are 16 bits");
 static_assert(limits::value_bytes_max <= 0xffffffff, "value sizes are 32 bits");

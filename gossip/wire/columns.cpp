@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "crdt/base/check.hpp"
+#include "crdt/base/sized.hpp"
 #include "gossip/wire/bounds.hpp"
 
 namespace geolru::gossip {
@@ -13,7 +14,8 @@ std::uint8_t flags(const crdt::Outgoing& record) {
   if (record.meta.deleted) return flag_deleted;
   if (!record.block) return record.is_held ? flag_held : 0;
   if (crdt::is_large(*record.block)) return flag_large;
-  return record.block->has_attributes() ? flag_attributed : flag_value;
+  return (record.block->has_attributes() ? flag_attributed : flag_value) |
+         (record.block->has_lineage() ? flag_lineage : 0);
 }
 
 void fill_times(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes,
@@ -82,7 +84,9 @@ void fill_content(const std::vector<crdt::Outgoing>& records, const RecordSizes&
     const std::string_view content = record.block->content();
     if (!content.empty()) std::memcpy(bytes, content.data(), content.size());
     bytes += content.size();
-    if (flagged == flag_attributed) bytes = std::ranges::copy(record.block->attributes().bytes(), bytes).out;
+    if (flagged == flag_value) continue;
+    bytes = std::ranges::copy(record.block->attributes().bytes(), bytes).out;
+    if (record.block->has_lineage()) bytes = sized::put(bytes, record.block->lineage());
   }
 }
 
@@ -108,7 +112,10 @@ RecordSizes::RecordSizes(const std::vector<crdt::Outgoing>& records) : count{rec
     ++values;
     key_size.see(record.block->key().size());
     value_size.see(record.block->value().size());
-    bytes += record.block->content().size() + record.block->attributes().bytes().size();
+    bytes += record.block->content().size();
+    if (flagged != flag_value)
+      bytes +=
+          record.block->attributes().bytes().size() + crdt::Block::lineage_bytes(record.block->lineage());
   }
   std::sort(origins.begin(), origins.end());
   origins.erase(std::unique(origins.begin(), origins.end()), origins.end());

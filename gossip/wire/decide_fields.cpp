@@ -26,11 +26,13 @@ std::vector<crdt::Incoming> single_record(schema::Records::Reader from, const De
 
 std::size_t words_beside_records(const DecideRequest& request) {
   return words(request.operation.key.size()) + words(request.operation.value.size()) +
-         words(plan_of(request.operation).attributes().size());
+         words(plan_of(request.operation).attributes().size()) +
+         words(request.operation.edited_fields.size());
 }
 
 std::size_t words_beside_records(const DecideAnswer& answer) {
-  return words(answer.taken ? answer.taken->size() : 0) + words(answer.attributes.size());
+  return words(answer.taken ? answer.taken->size() : 0) + words(answer.attributes.size()) +
+         words(answer.lineage.size());
 }
 
 void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
@@ -47,6 +49,7 @@ void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   to.setMaxTtlMs(crdt::encode_ttl(operation.max_ttl.value_or(Ms{0})));
   to.setSeen(operation.seen);
   to.setAmount(operation.amount);
+  to.setSpelling(std::to_underlying(operation.spelling));
   to.setDeadline(static_cast<std::uint64_t>(from.deadline.time_since_epoch().count()));
   to.setExpires(static_cast<std::uint64_t>(operation.expires.value_or(WallMs{}).time_since_epoch().count()));
   to.setLargeBytes(from.large_bytes);
@@ -57,6 +60,7 @@ void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   if (!operation.key.empty()) to.setKey(data_of(operation.key));
   if (!operation.value.empty()) to.setValue(data_of(operation.value));
   if (!plan.attributes().empty()) to.setAttributes(data_of(plan.attributes()));
+  if (!operation.edited_fields.empty()) to.setEditedFields(data_of(operation.edited_fields));
 }
 
 ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const DecodeRules& rules) {
@@ -69,7 +73,9 @@ ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const Deco
                       .value = bytes_up_to(limits::whole_value_bytes_max, from.getValue()),
                       .keeps_expiry = from.getKeepsExpiry(),
                       .renewal = enumerator_up_to(crdt::Renewal::full, from.getRenewal()),
-                      .is_save = from.getIsSave()};
+                      .is_save = from.getIsSave(),
+                      .spelling = enumerator_up_to(Spelling::uint64, from.getSpelling()),
+                      .edited_fields = bytes_up_to(limits::whole_value_bytes_max, from.getEditedFields())};
   const std::string_view attributes = decoding::chars(from.getAttributes());
   decoding::require(crdt::are_valid_attributes(attributes, operation.value.size()), "invalid attributes");
   const Ms ttl = crdt::decode_ttl(std::min(from.getTtlMs(), rules.ttl_code_max));
@@ -104,6 +110,7 @@ void fill_fields(const DecideAnswer& from, schema::DecideAnswer::Builder to) {
   to.setRuling(std::to_underlying(from.outcome));
   to.setIsConfirming(from.is_confirming);
   if (!from.attributes.empty()) to.setAttributes(data_of(from.attributes));
+  if (!from.lineage.empty()) to.setLineage(data_of(from.lineage));
   if (from.taken)
     std::ranges::copy(data_of(*from.taken), to.initTaken(static_cast<unsigned>(from.taken->size())).begin());
 }
@@ -115,6 +122,7 @@ ReceivedDecideAnswer read_fields(schema::DecideAnswer::Reader from, const Decode
                           .records = single_record(from.getRecords(), rules)};
   to.attributes = decoding::chars(from.getAttributes());
   decoding::require(crdt::are_valid_attributes(to.attributes, limits::value_bytes_max), "invalid attributes");
+  to.lineage = decoding::chars(from.getLineage());
   if (from.hasTaken()) to.taken = bytes_up_to(limits::whole_value_bytes_max, from.getTaken());
   return to;
 }

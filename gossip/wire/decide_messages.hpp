@@ -103,6 +103,7 @@ struct BasicDecideAnswer {
   std::optional<std::string_view> taken = std::nullopt;
   /// The attributes of a large or held value, which the answer omits because the caller already has it.
   std::string_view attributes = {};
+  std::string_view lineage = {};  ///< That of a held value. Only the caller can validate it.
 };
 using DecideAnswer = BasicDecideAnswer<crdt::Outgoing>;
 using ReceivedDecideAnswer = BasicDecideAnswer<crdt::Incoming>;

@@ -3,6 +3,7 @@
 #include <bit>
 #include <vector>
 
+#include "crdt/lineage/encoding.hpp"
 #include "gossip/wire/decoding.hpp"
 
 namespace geolru::gossip::decoding {
@@ -79,7 +80,8 @@ std::size_t read_flags(schema::Records::Reader from, ColumnReader<std::uint8_t> 
   std::vector<crdt::Incoming*> large;
   for (crdt::Incoming& record : to) {
     const std::uint8_t flag = flags.take();
-    require(flag <= flag_attributed && std::popcount(flag) <= 1, "unknown flags");
+    const std::uint8_t kind = has_inline_value(flag) ? flag & ~flag_lineage : flag;
+    require(kind <= flag_attributed && std::popcount(kind) <= 1, "unknown flags");
     record.meta.deleted = flag == flag_deleted;
     record.is_held = flag == flag_held;
     record.has_value = has_inline_value(flag);
@@ -113,14 +115,19 @@ void read_content(schema::Records::Reader from, const DecodeRules& rules, std::s
   };
   unsigned hash = 0;
   for (crdt::Incoming& record : to) {
-    const bool has_attributes = flags.take() == flag_attributed;
+    const std::uint8_t flag = flags.take();
     if (record.has_value) {
       record.key = cut(key_sizes.take(), limits::key_bytes_max);
       record.value = cut(value_sizes.take(), limits::whole_value_bytes_max);
-      if (has_attributes) {
+      if ((flag & flag_attributed) != 0) {
         require(!bytes.empty(), "invalid attributes");
         record.attributes = cut(crdt::Attributes::size_for(bytes.front()), crdt::Attributes::bytes_max);
         require(crdt::are_valid_attributes(record.attributes, record.value.size()), "invalid attributes");
+      }
+      if ((flag & flag_lineage) != 0) {
+        record.lineage = sized::take(bytes).value_or("");
+        const bool is_hash = crdt::Attributes{record.attributes}.is_hash();
+        require(crdt::is_valid_lineage(record.lineage, record.value, is_hash), "an invalid lineage");
       }
       record.meta.hash = crdt::hash_key(record.key, rules.hash_seed);
     } else {

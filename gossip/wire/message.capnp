@@ -187,7 +187,8 @@ struct Records {
   flags @3 :List(UInt8);
   # Constant. 0: a stub; 1: deleted; 2: has a value; 4: has a large value, which is sent in chunks;
   # 8: a stub of a value that the sender holds and the receiver may hold;
-  # 16: has a value with attributes, which crdt/attributes.hpp encodes.
+  # 16: has a value with attributes, which crdt/attributes.hpp encodes;
+  # 32, added to 2 or 16: the value has a lineage, which crdt/lineage/encoding.hpp encodes. Since version 14.
 
   ttlsMs @4 :List(UInt32);         # Constant. A TTL counts from the record's as-of time; see crdt/lifetime.hpp.
   origins @5 :List(UInt64);        # The distinct origins of the records, ascending. Never 0.
@@ -201,7 +202,9 @@ struct Records {
 
   keySizes @10 :List(UInt16);      # Constant. The key sizes of the records with a value, in order.
   valueSizes @11 :List(UInt32);    # Constant. The value sizes of the records with a value, in order.
-  bytes @12 :Data;                 # For each record with a value: its key, its value and any attributes.
+  bytes @12 :Data;
+  # For each record with a value: its key, its value, any attributes, and any lineage after its size in 4 bytes.
+
   largeSizes @13 :List(UInt32);    # Constant. The sizes of the large values (over 256 KiB), in order.
   resumeToken @14 :Data;           # The scan's position after these records. Opaque; at most 520 bytes.
 
@@ -481,6 +484,8 @@ struct DecideRequest {
 
   isSave @20 :Bool;  # The erase of a session is no logout.
   maxTtlMs @21 :UInt32;  # The caller's max_ttl, encoded like ttlMs; 0: that of the receiver.
+  spelling @22 :UInt8;     # How `value` spells its number, if the change is an addition; see geolru/spelling.hpp.
+  editedFields @23 :Data;  # The fields of a hash that are written or added to; see crdt/lineage/change.hpp.
 }
 
 struct DecideAnswer {
@@ -490,6 +495,7 @@ struct DecideAnswer {
   records @3 :Records;    # At most one: the sender's record of the key.
   taken @4 :Data;         # The value that an erase removed. Null if there was none, or if it is large.
   attributes @5 :Data;    # Those of a large value in `records`.
+  lineage @6 :Data;       # That of a value which `records` omits.
 }
 
 struct Confirmation {

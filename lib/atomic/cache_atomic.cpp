@@ -89,6 +89,8 @@ gossip::CallRequest swap_request(Core& core, std::string_view key, const std::op
                     .keeps_expiry = change.keeps_ttl,
                     .is_save = change.is_save},
                    options);
+  if (change.edited_fields.size() <= crdt::limits::whole_value_bytes_max)
+    request.operation.edited_fields = change.edited_fields;
   const bool copies_tags = change.kind == EntryChange::Kind::set && change.keeps_tags && entry != nullptr;
   if (change.kind == EntryChange::Kind::amend || copies_tags)
     check_added_tags(entry, request.operation.entry.tags);

@@ -62,6 +62,7 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
     {"shards_walked", "Shards of the store that were scanned to find the writes that a peer had missed."},
     {"session_sets_dropped", "Sets that were dropped because their session had just been erased."},
     {"tag_erases_folded", "Erases of tags that came too fast, and may have removed entries with other tags."},
+    {"unmerged_values_dropped", "Counters and hashes that left a full reserve before all members had them."},
     {"loads", "Keys passed to a loader."},
     {"loads_empty", "Loads that found no value."},
     {"loads_failed", "Loads that failed or returned a value that is too long."},

@@ -26,9 +26,9 @@ const Fields& read_fields(Call& call) {
   return fields;
 }
 
-std::size_t store_fields(Call& call, Arguments pairs) {
+std::size_t store_fields(Call& call, Arguments pairs, Fields::Edit edit = Fields::Edit::written) {
   const bool existed = call.draft().exists();
-  const std::size_t added = call.draft().set_fields(pairs);
+  const std::size_t added = call.draft().set_fields(pairs, edit);
   if (existed) count_rewrite(call);
   return added;
 }
@@ -38,8 +38,8 @@ std::size_t set_fields(Call& call) {
   return store_fields(call, call.arguments.subspan(2));
 }
 
-void set_named_field(Call& call, std::string_view content) {
-  store_fields(call, std::array{call.arguments[2], content});
+void set_named_field(Call& call, std::string_view content, Fields::Edit edit) {
+  store_fields(call, std::array{call.arguments[2], content}, edit);
 }
 
 void hmset(Call& call) {
@@ -64,7 +64,7 @@ void hincrby(Call& call) {
   const std::int64_t amount = call.integer(3);
   const std::string_view old = call.draft().fields().get(call.arguments[2]).value_or("0");
   const std::int64_t sum = checked_sum(checked_integer(old, "ERR hash value is not an integer"), amount);
-  set_named_field(call, std::to_string(sum));
+  set_named_field(call, std::to_string(sum), Fields::Edit::added);
   call.reply.integer(sum);
 }
 
@@ -74,7 +74,7 @@ void hincrbyfloat(Call& call) {
   if (std::isinf(amount)) throw CommandError{"ERR value is NaN or Infinity"};
   const std::string_view old = call.draft().fields().get(call.arguments[2]).value_or("0");
   const std::string text = sum_as_text(checked_float(old, "ERR hash value is not a float"), amount);
-  set_named_field(call, text);
+  set_named_field(call, text, Fields::Edit::written);
   call.reply.bulk(text);
 }
 

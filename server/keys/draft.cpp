@@ -108,6 +108,8 @@ void Draft::mark_replaced(Type type, Lifetime lifetime, std::vector<std::string>
     amends_absent_ = false;
   }
   change_ = Change::replaced;
+  all_added_.reset();
+  is_emptied_ = false;
   type_ = type;
 }
 
@@ -152,12 +154,25 @@ std::size_t Draft::edit_fields(Edit edit) {
   are_fields_newer_ = true;
   std::string{}.swap(value_);
   *total_bytes_ += own_bytes() - bytes_before;
-  fields_->count() == 0 ? erase(true) : mark_amended(Type::hash);
+  const bool derives_from_seen = seen_ && (exists() ? change_ != Change::replaced : is_emptied_);
+  if (fields_->count() == 0) {
+    erase(true);
+    is_emptied_ = derives_from_seen;
+  } else {
+    // A hash that is refilled gets the lifetime of a new key, but still merges with concurrent changes of the old one.
+    mark_amended(Type::hash);
+    if (derives_from_seen) change_ = Change::amended;
+  }
   return result;
 }
 
-std::size_t Draft::set_fields(std::span<const std::string_view> pairs) {
-  return edit_fields([&](Fields& edited) { return edited.set(pairs, value_bytes_max); });
+std::size_t Draft::set_fields(std::span<const std::string_view> pairs, Fields::Edit edit) {
+  return edit_fields([&](Fields& edited) { return edited.set(pairs, value_bytes_max, edit); });
+}
+
+std::string_view Draft::edited_fields() const {
+  edited_fields_ = fields_ ? fields_->encode_edits() : std::string{};
+  return edited_fields_;
 }
 
 std::size_t Draft::erase_fields(std::span<const std::string_view> names) {
@@ -168,8 +183,12 @@ std::size_t Draft::erase_fields(std::span<const std::string_view> names) {
 
 void Draft::add(std::int64_t amount, std::int64_t sum) {
   if (!exists()) mark_as_add();
+  const bool only_adds = all_added_ || !seen_ || has_seen_value();
+  std::int64_t all = 0;
+  const bool overflows = __builtin_add_overflow(all_added_.value_or(0), amount, &all);
   amend(std::to_string(sum));
   added_ = amount;
+  if (only_adds && !overflows) all_added_ = all;
 }
 
 void Draft::set_lifetime(Lifetime lifetime) {
@@ -180,6 +199,8 @@ void Draft::set_lifetime(Lifetime lifetime) {
 
 void Draft::erase(bool is_save) {
   is_save_ = is_save;
+  is_emptied_ = false;
+  all_added_.reset();
   change_ = Change::erased;
   type_ = Type::none;
   store({});

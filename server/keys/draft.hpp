@@ -124,7 +124,7 @@ class Draft {
   /// Returns the content of one field, under the same rules as `fields`. The first lookups do not decode the hash.
   [[nodiscard]] std::optional<std::string_view> field(std::string_view name);
   /// Returns whether the draft holds a decoded hash that only speeds up reads.
-  [[nodiscard]] bool caches_fields() const { return fields_ && !are_fields_newer_; }
+  [[nodiscard]] bool caches_fields() const { return fields_ && !are_fields_newer_ && !fields_->has_edits(); }
   /// Frees the decoded hash if `caches_fields`.
   void drop_cached_fields();
   [[nodiscard]] std::optional<Expiry> expiry() const;
@@ -141,7 +141,7 @@ class Draft {
   /// Like `amend`, for a part of a string. Fills any gap before `offset` with zeros.
   void write_at(std::size_t offset, std::string_view part);
   /// Like `amend`, for alternating names and contents of fields. Returns how many fields are new.
-  std::size_t set_fields(std::span<const std::string_view> pairs);
+  std::size_t set_fields(std::span<const std::string_view> pairs, Fields::Edit edit = Fields::Edit::written);
   /// Returns how many of the fields existed. Erasing the last field erases the key, as a save.
   std::size_t erase_fields(std::span<const std::string_view> names);
   /// Like `amend`, for a `sum` that is the old value plus `amount`.
@@ -176,6 +176,17 @@ class Draft {
     return change() != Change::none && change_ != Change::erased && (!has_new_tags_ || amends_absent_);
   }
   [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
+  /// Returns whether the change only removes all fields of the hash that was seen.
+  [[nodiscard]] bool is_emptied() const { return is_emptied_ && change() == Change::erased; }
+  /// Returns whether the key was absent, and is created by a command that would have kept an existing value, such as
+  /// HSET, INCR or SETNX. Concurrent creations of that kind merge.
+  [[nodiscard]] bool creates() const {
+    return !seen_ && change() == Change::replaced && (amends_absent_ || is_add_);
+  }
+  /// Returns the sum of the amounts if the string was only added to since it was seen or created.
+  [[nodiscard]] std::optional<std::int64_t> all_added() const { return all_added_; }
+  /// Returns the value of `EntryChange::edited_fields`, which is valid until the next change or call.
+  [[nodiscard]] std::string_view edited_fields() const;
   /// The amount of the last `add`.
   [[nodiscard]] std::int64_t added() const { return added_; }
   [[nodiscard]] Lifetime lifetime() const { return lifetime_; }
@@ -209,6 +220,9 @@ class Draft {
   bool has_new_tags_ = false;   // `tags_` replaces the tags of `seen_`.
   bool amends_absent_ = false;  // `amend` has created the key, as INCR and HSET do.
   std::int64_t added_ = 0;
+  std::optional<std::int64_t> all_added_;
+  mutable std::string edited_fields_;
+  bool is_emptied_ = false;
   bool is_pretended_ = false, is_renamed_ = false, is_add_ = false, is_save_ = false, is_hidden_ = false;
   Ms pretended_expiry_{};
 };

@@ -5,12 +5,13 @@
 #include <unordered_map>
 #include <utility>
 
+#include "crdt/base/sized.hpp"
 #include "server/base/error.hpp"
 
 namespace geolru::server {
 namespace {
 
-constexpr std::size_t size_bytes = 4;
+constexpr std::size_t size_bytes = sized::prefix_bytes;
 constexpr std::size_t searches_without_index_max = 16;
 /// The log may always hold this much garbage, so that a small hash is not compacted at each change.
 constexpr std::size_t garbage_bytes_min = 4096;
@@ -20,18 +21,9 @@ constexpr std::size_t garbage_bytes_min = 4096;
 }
 
 [[gnu::always_inline]] inline std::string_view take_sized(std::string_view& rest) {
-  const auto byte = [&](std::size_t i) { return std::size_t{static_cast<unsigned char>(rest[i])} << 8 * i; };
-  if (rest.size() < size_bytes) refuse_malformed();
-  const std::size_t size = byte(0) | byte(1) | byte(2) | byte(3);
-  if (rest.size() < size_bytes + size) refuse_malformed();
-  const std::string_view bytes{rest.data() + size_bytes, size};
-  rest.remove_prefix(size_bytes + size);
-  return bytes;
-}
-
-char* put_sized(char* out, std::string_view bytes) {
-  for (std::size_t i = 0; i < size_bytes; ++i) *out++ = static_cast<char>(bytes.size() >> 8 * i);
-  return std::ranges::copy(bytes, out).out;
+  const std::optional<std::string_view> bytes = sized::take(rest);
+  if (!bytes) refuse_malformed();
+  return *bytes;
 }
 
 /// Returns the size of alternating names and contents once they are encoded.
@@ -128,9 +120,9 @@ Fields::Range Fields::append(std::string_view bytes) {
   return {static_cast<std::uint32_t>(position), static_cast<std::uint32_t>(bytes.size())};
 }
 
-std::size_t Fields::set(std::span<const std::string_view> pairs, std::size_t bytes_max) {
+std::size_t Fields::set(std::span<const std::string_view> pairs, std::size_t bytes_max, Edit edit) {
   const bool fits_anyway = encoded_bytes_ + encoded_size(pairs) <= bytes_max;
-  return fits_anyway ? set_unchecked(pairs) : set_unchecked(checked_pairs(pairs, bytes_max));
+  return fits_anyway ? set_unchecked(pairs, edit) : set_unchecked(checked_pairs(pairs, bytes_max), edit);
 }
 
 /// Returns each name once, with its last content. Throws if setting these pairs would exceed `bytes_max`.
@@ -152,8 +144,16 @@ std::vector<std::string_view> Fields::checked_pairs(std::span<const std::string_
   return distinct;
 }
 
-std::size_t Fields::set_unchecked(std::span<const std::string_view> pairs) {
-  if (log_.size() > 2 * encoded_bytes_ + garbage_bytes_min) *this = Fields{encode()};
+void Fields::compact() {
+  Fields compacted{encode()};
+  auto same = compacted.slots_.begin();
+  for (const Slot& slot : slots_)
+    if (!slot.is_erased()) same++->edit = slot.edit;
+  *this = std::move(compacted);
+}
+
+std::size_t Fields::set_unchecked(std::span<const std::string_view> pairs, Edit edit) {
+  if (log_.size() > 2 * encoded_bytes_ + garbage_bytes_min) compact();
   // Nothing throws after these allocations.
   make_room(log_, encoded_size(pairs));
   make_room(slots_, pairs.size() / 2);
@@ -171,7 +171,9 @@ std::size_t Fields::set_unchecked(std::span<const std::string_view> pairs) {
     }
     encoded_bytes_ += pairs[i + 1].size() - slots_[slot].content.size;
     slots_[slot].content = append(pairs[i + 1]);
+    slots_[slot].edit = std::max(slots_[slot].edit, edit);
   }
+  has_edits_ = true;
   return count_ - count_before;
 }
 
@@ -195,7 +197,19 @@ std::size_t Fields::erase(std::span<const std::string_view> names) {
 std::string Fields::encode() const {
   std::string encoded(encoded_bytes_, '\0');
   char* out = encoded.data();
-  for_each([&](const Field& field) { out = put_sized(put_sized(out, field.name), field.content); });
+  for_each([&](const Field& field) { out = sized::put(sized::put(out, field.name), field.content); });
+  return encoded;
+}
+
+std::string Fields::encode_edits() const {
+  std::string encoded;
+  for (const Slot& slot : slots_) {
+    if (slot.edit == Edit::none) continue;
+    const std::string_view mark = slot.edit == Edit::added ? "+" : "";
+    const std::size_t begin = encoded.size();
+    encoded.resize(begin + 2 * size_bytes + slot.name.size + mark.size());
+    sized::put(sized::put(encoded.data() + begin, bytes_of(slot.name)), mark);
+  }
   return encoded;
 }
 

@@ -31,6 +31,9 @@ class Fields {
     std::string_view name, content;
   };
 
+  /// What the changes since the decoding have done to a field. A write outranks an addition.
+  enum class Edit : std::uint8_t { none, added, written };
+
   /// Decodes a value of the cache without copying its bytes. Throws CommandError if the value is malformed.
   explicit Fields(Value stored);
   /// Decodes a string, and keeps it as the start of the log. Throws CommandError if the string is malformed.
@@ -60,12 +63,15 @@ class Fields {
 
   /// Sets fields from alternating names and contents, and returns how many are new. Throws CommandError if the
   /// encoding would exceed `bytes_max`.
-  std::size_t set(std::span<const std::string_view> pairs, std::size_t bytes_max);
+  std::size_t set(std::span<const std::string_view> pairs, std::size_t bytes_max, Edit edit = Edit::written);
   /// Returns how many of the fields existed.
   std::size_t erase(std::span<const std::string_view> names);
 
   /// Returns the hash as one value, which is empty if no field is left.
   [[nodiscard]] std::string encode() const;
+  [[nodiscard]] bool has_edits() const { return has_edits_; }
+  /// Returns the value of `EntryChange::edited_fields`.
+  [[nodiscard]] std::string encode_edits() const;
 
  private:
   static constexpr std::uint32_t none = UINT32_MAX;
@@ -76,6 +82,7 @@ class Fields {
   };
   struct Slot {
     Range name, content;
+    Edit edit = Edit::none;
     [[nodiscard]] bool is_erased() const { return name.position == none; }
   };
 
@@ -96,13 +103,15 @@ class Fields {
 
   [[nodiscard]] std::vector<std::string_view> checked_pairs(std::span<const std::string_view> pairs,
                                                             std::size_t bytes_max) const;
-  std::size_t set_unchecked(std::span<const std::string_view> pairs);
+  std::size_t set_unchecked(std::span<const std::string_view> pairs, Edit edit);
+  void compact();
 
   std::shared_ptr<const Value> stored_;
   std::string_view stored_bytes_;
   std::string log_;
   std::vector<Slot> slots_;
   std::size_t count_ = 0, encoded_bytes_ = 0;
+  bool has_edits_ = false;
   // A hash table of slot numbers, with linear probing. It is empty until there have been many searches.
   mutable std::vector<std::uint32_t> index_;
   mutable std::size_t searches_ = 0;

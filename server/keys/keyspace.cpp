@@ -126,7 +126,7 @@ void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) 
 }
 
 std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, const Draft& draft) const {
-  EntryChange change{.kind = kind_of(draft.change()),
+  EntryChange change{.kind = draft.creates() ? EntryChange::Kind::amend : kind_of(draft.change()),
                      .keeps_ttl = draft.lifetime().kind == Lifetime::Kind::kept,
                      .keeps_tags = draft.keeps_tags(),
                      .is_add = draft.is_add() && is_session(key),
@@ -135,7 +135,12 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
     change.value = *draft.value(draft.type());
   AtomicOptions options = options_of_swap(draft, change.value.size());
   options.set = options_for(database_of(key), draft.lifetime(), draft.tags());
-  options.set.is_hash = draft.type() == Type::hash;
+  options.set.is_hash = draft.type() == Type::hash || draft.is_emptied();
+  if (change.kind == EntryChange::Kind::amend && !options_.listen.empty() && !draft.is_large()) {
+    if (draft.type() == Type::hash) change.edited_fields = draft.edited_fields();
+    options.spelling = draft.all_added() ? Spelling::decimal : Spelling::none;
+    options.added = draft.all_added().value_or(0);
+  }
   if (const Lifetime lifetime = draft.lifetime();
       lifetime.ends_at && lifetime.ttl == rules().ttl_of(lifetime))
     change.expires = std::chrono::system_clock::time_point{*lifetime.ends_at};

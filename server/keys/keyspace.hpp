@@ -44,7 +44,8 @@ class Keyspace {
   [[nodiscard]] std::string name_to_log(std::string_view key) const;
   /// Returns false if `commit` can write the draft.
   [[nodiscard]] bool needs_decider(std::string_view key, const Draft& draft) const {
-    return draft.depends_on_seen() || ((draft.is_add() || draft.is_save()) && is_session(key));
+    return draft.depends_on_seen() || draft.is_emptied() ||
+           ((draft.is_add() || draft.is_save()) && is_session(key));
   }
   /// Writes a draft without asking a decider. The change must not depend on the key's previous entry.
   void commit(Client& writer, std::string_view key, const Draft& draft);

@@ -95,12 +95,12 @@ TEST_CASE("order: one later save beats several earlier ones", "[atomic]") {
   CHECK(sides.b.value(11'000) == "new");
 }
 
-TEST_CASE("order: more increments beat a later one, also if that swaps in its sum", "[atomic]") {
+TEST_CASE("order: a later change of a counter beats earlier increments", "[atomic]") {
   Sides sides{"counter"};
   for (int i = 0; i < 2; ++i) sides.a.increment(2'000);
-  GENERATE(true, false) ? sides.b.increment(100'000) : sides.b.modify("6", 100'000);
+  sides.b.modify("60", 100'000);
   sides.heal(100'000);
-  CHECK(sides.b.value(100'000) == "7");
+  CHECK(sides.a.value(100'000) == "60");
 }
 
 TEST_CASE("order: 2,000 changes of the oldest value lose to an erase of the next millisecond", "[atomic]") {

@@ -72,6 +72,21 @@ struct Deciders : Region {
   }
 };
 
+TEST_CASE("decide: counts go round a late decider, and the one that was sent is not repeated", "[atomic]") {
+  Deciders region;
+  const std::string cell = std::string{crdt::cell_prefix} + '\0' + "calls";
+  Node &decider = *region.ranked(cell)[0], &caller = *region.ranked(cell)[1];
+  region.call(caller, plus_one(cell));
+  region.wires.freeze(decider);
+  const CallId sent = region.begin(caller, plus_one(cell), {.timeout = 1s});
+  region.wires.run(30ms);
+  CHECK(region.time_of([&] { CHECK(value_of(region.call(caller, plus_one(cell))) == "2"); }) < 10ms);
+  region.wires.freeze(decider, false);
+  CHECK(region.await(caller, sent).outcome == Outcome::written);
+  region.wires.run(1s);
+  CHECK(value_of(region.call(decider, {.key = cell})) == "3");
+}
+
 TEST_CASE(
     "decide: a key's first owner decides, without a message for itself and in one round trip for others",
     "[decide]") {

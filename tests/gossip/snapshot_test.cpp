@@ -185,6 +185,22 @@ TEST_CASE("snapshot: the file that each version wrote still loads", "[snapshot]"
   check_every_kind(store, restore_from(recorded_snapshot(std::to_string(version)), store));
 }
 
+TEST_CASE("snapshot: a counter comes back with its lineage, and merges with a concurrent one", "[snapshot]") {
+  crdt::Store before{snapshot_store(), saver}, after{snapshot_store(), Origin{8}},
+      peer{snapshot_store(), Origin{9}};
+  const crdt::Operation add{
+      .key = "visits", .action = crdt::Operation::Action::increment, .amount = 2, .ttl = 1h};
+  for (crdt::Store* const store : {&before, &before, &peer})
+    REQUIRE(store->execute(add, {}, saved_at - 1s).outcome == crdt::Outcome::written);
+  const std::string today = snapshot_of(before);
+  static_cast<void>(restore_from(GENERATE(true, false) ? sample("3_counter", today) : today, after));
+  const crdt::Outgoing sent = peer.show(peer.hash("visits")).value();
+  after.apply(crdt::as_incoming(sent.meta, sent.block.get()),
+              after.clock().admit(sent.meta.stamp.hlc, saved_at).value(), {.may_repeat = true},
+              saved_at + 1s);
+  CHECK(served_by(after, "visits") == "6");
+}
+
 TEST_CASE("snapshot: a flush that release 0.7 wrote still applies, with the true GC horizon", "[snapshot]") {
   const int version = GENERATE(1, 2);
   const bool is_recorded = GENERATE(true, false);

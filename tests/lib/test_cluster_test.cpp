@@ -5,6 +5,7 @@
 #include <future>
 
 #include <geolru/testing.hpp>
+#include <geolru/typed.hpp>
 
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
@@ -14,6 +15,25 @@ namespace {
 
 std::string address_in(TestCluster& cluster, std::string_view region) {
   return "127.0.0.1:" + std::to_string(Inspector::loop(cluster[region]).port());
+}
+
+TEST_CASE("test cluster: the increments of a partition add up, as text and as typed integers",
+          "[lib][net][cluster]") {
+  TestCluster cluster{{"eu", "us"}};
+  cluster.cut("eu");
+  for (const char* const region : {"eu", "us"}) {
+    REQUIRE(cluster[region].increment("text", 2));
+    REQUIRE(TypedCache<std::int64_t>{cluster[region], "wide:"}.increment("k", -3));
+    TypedCache<std::uint16_t> narrow{cluster[region], "narrow:"};
+    REQUIRE((narrow.add("k", 0) && narrow.increment("k", 30'000)));
+  }
+  cluster.heal();
+  cluster.settle();
+  for (const char* const region : {"eu", "us"}) {
+    CHECK(cluster[region].get("text")->view() == "4");
+    CHECK(TypedCache<std::int64_t>{cluster[region], "wide:"}.get("k") == -6);
+    CHECK(TypedCache<std::uint16_t>{cluster[region], "narrow:"}.get("k") == 60'000);
+  }
 }
 
 TEST_CASE("test cluster: it starts linked and ready, and leaves no writes of its own",

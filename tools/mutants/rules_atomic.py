@@ -23,7 +23,6 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "if (only_overdue) return", "if (false && only_overdue) return"),
     ("amendment: a later change reaches a higher tick", AMENDMENT, "4 * root", "0 * root"),
     ("amendment: a change leaves half of the millisecond", AMENDMENT, "ticks_per_ms / 2", "ticks_per_ms - 1"),
-    ("amendment: an increment takes a fixed step", AMENDMENT, "wish.is_increment ?", "false ?"),
     ("repeat: a member repeats a later touch", "gossip/replication/replica.cpp",
      ".may_repeat = !is_quarantined()", ".may_repeat = false"),
     ("repeat: a change is out of reach", AMENDMENT, "repeat_reach = 6", "repeat_reach = 60"),

@@ -322,7 +322,7 @@ class Backend:
             return KEEP if old is MISSING else old + delta
 
         place, _ = yield from self._find(key)
-        call = _decisions.modify_or(self._cache._own(), place, step, start, True, self._terms(ttl))
+        call = _decisions.modify_or(self._cache._own(), place, step, start, True, self._terms(ttl), delta)
         return (yield from self._or_else(call, MISSING))
 
     # -- Erasing -------------------------------------------------------------------------------------------

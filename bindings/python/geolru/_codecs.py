@@ -160,6 +160,16 @@ class _Custom:
 _NAMED: dict[str, Callable[[], Codec]] = {"msgpack": Msgpack, "raw": Raw, "json": Json, "pickle": Pickle}
 
 
+_SPELLINGS: dict[type, int] = {Json: 1, Msgpack: 2, Pickle: 3}  # The values of geolru/spelling.hpp.
+NO_ADDITION = (0, 0)
+
+
+def addition(codec: Codec, amount: Any) -> tuple[int, int]:
+    """Returns the codec's spelling of integers with `amount`, or NO_ADDITION if members cannot add it up."""
+    spelling = _SPELLINGS.get(type(codec), 0)
+    return (spelling, amount) if spelling and isinstance(amount, int) and abs(amount) < 2**63 else NO_ADDITION
+
+
 def resolve(codec: str | Codec) -> Codec:
     choices = f"choose one of {', '.join(_NAMED)}, or pass an object with encode and decode"
     if isinstance(codec, str):

@@ -166,7 +166,7 @@ def take(replica: Replica, key: Key, default: Any, terms: CallTerms) -> Steps[An
     while True:
         value = replica.decode(seen.data(), False) if seen else MISSING
         change: Literal[False] | None = None if value is MISSING else False
-        result = yield from _result(replica.node.swap(key, seen, change, True, turn, terms))
+        result = yield from _result(replica.node.swap(key, seen, change, True, turn, terms, *_codecs.NO_ADDITION))
         if result.is_written:
             return default if value is MISSING else value
         seen, turn = result.entry, result.number
@@ -184,11 +184,13 @@ def count(replica: Replica, name: Key, amount: int, window: int, terms: CallTerm
 
 
 def modify(replica: Replica, key: Key, function: Callable[[Any], Any], keep_ttl: bool,
-           terms: CallTerms, must_decode: bool = False) -> Steps[tuple[bool, Any]]:
+           terms: CallTerms, must_decode: bool = False, added: Any = None) -> Steps[tuple[bool, Any]]:
     """Returns whether the key was written, and its value. `function` gets MISSING for an absent key.
 
-    An exception of `function` counts only once the decider has said that its argument was current.
+    An exception of `function` counts only once the decider has said that its argument was current. If `function`
+    only adds the integer `added`, its change merges with concurrent increments.
     """
+    addition = _codecs.addition(replica.codec, added)
     seen, turn = replica.node.peek(key), 0
     while True:
         old = new = replica.decode(seen.data(), False) if seen else MISSING
@@ -200,7 +202,7 @@ def modify(replica: Replica, key: Key, function: Callable[[Any], Any], keep_ttl:
                 data = replica.codec.encode(new)
         except Exception as raised:
             error = raised
-        result = yield from _result(replica.node.swap(key, seen, data, keep_ttl, turn, terms))
+        result = yield from _result(replica.node.swap(key, seen, data, keep_ttl, turn, terms, *addition))
         if result.is_written and error:
             raise error
         if result.is_written:
@@ -209,10 +211,10 @@ def modify(replica: Replica, key: Key, function: Callable[[Any], Any], keep_ttl:
 
 
 def modify_or(replica: Replica, key: Key, function: Callable[[Any], Any], default: Any, keep_ttl: bool,
-              terms: CallTerms) -> Steps[Any]:
+              terms: CallTerms, added: Any = None) -> Steps[Any]:
     """Like `modify`, with `default` in place of MISSING. Returns only the value."""
     _, value = yield from modify(replica, key, lambda old: function(default if old is MISSING else old),
-                                 keep_ttl, terms)
+                                 keep_ttl, terms, added=added)
     return default if value is MISSING else value
 
 
@@ -230,4 +232,4 @@ def increment(replica: Replica, key: Key, amount: int, terms: CallTerms) -> Step
             return int(result.data or b"")
         if isinstance(replica.codec, _codecs.Raw):
             raise ValueError(f"geolru: {key!r} holds no decimal 64-bit integer, or the sum overflows")
-    return cast(int, (yield from modify(replica, key, plus, True, terms, must_decode=True))[1])
+    return cast(int, (yield from modify(replica, key, plus, True, terms, must_decode=True, added=amount))[1])

@@ -31,13 +31,13 @@ struct Batch {
   /// Builds `for_full` by omitting the values that came from a loader. A load shows that no neighbour held
   /// the key, so a full peer would discard the value unless it owns the key. Values written by `set` stay in,
   /// since any peer may have readers of the old value. So do values with a refresh time, which replace
-  /// values that are being served, and kept values.
+  /// values that are being served, kept values, and values with a lineage, whose stubs could not be joined.
   void leave_out_loads(const crdt::Owners& owners, const crdt::KeyRules& rules) {
     for (std::size_t i = 0; i < records.size(); ++i) {
       const crdt::Outgoing& record = records[i];
       const bool is_load = record.meta.as_of != record.meta.stamp.hlc && !record.is_written_here;
       if (!is_load || !record.block || record.block->attributes().refresh_after() ||
-          rules.keeps(record.block->key()))
+          record.block->has_lineage() || rules.keeps(record.block->key()))
         continue;
       if (for_full.empty()) for_full = records;
       for_full[i].block = {};

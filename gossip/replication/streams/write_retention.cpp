@@ -175,9 +175,11 @@ void WriteRetention::update_acknowledged(Now now) {
   const std::optional<Hlc> by_any_absent = cluster_.absent_peers.acknowledged(/*counts_dead=*/true);
   if (is_hurried && links_.established().empty() && !by_any_absent && !search_)
     return store_.keep_unacknowledged(nullptr);
-  // A table takes origins × links steps to compute, so it is built only when memory for stubs runs short.
+  // A table takes origins × links steps to compute, so it is built only when memory for stubs runs short, or once
+  // the store evicts counters and hashes, which wait for acknowledgements too.
   const bool is_due = now.steady - acknowledged_at_ >= timing::store_update_interval;
-  if (pressure.level >= (is_due ? Level::high : Level::waiting)) {
+  if (pressure.level >= (is_due ? Level::high : Level::waiting) ||
+      (is_due && store_.has_evicted() && store_.has_evicted_unmerged())) {
     acknowledged_at_ = now.steady;
     // Peers that have acknowledged less than half of the period for which the store has all stubs are asked for
     // their watermarks now, so that they answer before the store has to drop stubs.

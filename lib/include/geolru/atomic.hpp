@@ -13,6 +13,7 @@
 #include <geolru/async.hpp>
 #include <geolru/entry.hpp>
 #include <geolru/options.hpp>
+#include <geolru/spelling.hpp>
 #include <geolru/value.hpp>
 #include <geolru/write_token.hpp>
 
@@ -89,6 +90,10 @@ struct AtomicOptions {
   /// For language bindings. With `alone_if_unreachable`, a follower's member may still decide alone, but a
   /// follower without a member reports `unreachable` or `unknown` instead of deciding on an absent key.
   bool needs_member = false;
+  /// For language bindings. If set, the value is a counter in this spelling, and `modify` or `EntryChange::Kind::amend`
+  /// only adds to it, so the change merges with concurrent increments.
+  Spelling spelling = Spelling::none;
+  std::int64_t added = 0;  ///< With `spelling`: how much of a new counter's value is an increment.
 };
 
 /// The result of an atomic call.
@@ -146,6 +151,9 @@ struct EntryChange {
   /// For `expire` and `increment`: the change applies to whatever entry the key has, so it never conflicts.
   /// If `Cache::expire` or `Cache::increment` would decline, so does the swap, and it sets no `Swapped::turn`.
   bool is_unconditional = false;
+  /// For the server's hashes: a hash that names the fields which the change writes or adds to, in the order of `value`.
+  /// The content "+" marks an addition. With `SetOptions::is_hash`, an `erase` removes only the fields that it has seen.
+  std::string_view edited_fields = {};
 };
 
 /// The result of `Cache::swap`.

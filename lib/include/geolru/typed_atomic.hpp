@@ -2,6 +2,7 @@
 // geolru/typed.hpp.
 #pragma once
 
+#include <bit>
 #include <chrono>
 #include <concepts>
 #include <cstdint>
@@ -43,7 +44,8 @@ class TypedAtomicCalls {
     return bytes().touch(prefixed(key), ttl, options);
   }
 
-  TypedDecided<T> add(std::string_view key, const T& value, const AtomicOptions& options = {}) {
+  TypedDecided<T> add(std::string_view key, const T& value, AtomicOptions options = {}) {
+    options.spelling = spelling();
     return typed(bytes().add(prefixed(key), detail::encode_to_string(value), options));
   }
   /// If the value does not decode, leaves it in place and reports the outcome `declined`.
@@ -68,9 +70,7 @@ class TypedAtomicCalls {
   TypedDecided<T> increment(std::string_view key, T amount, AtomicOptions options = {})
     requires std::integral<T>
   {
-    options.set.keep_ttl = true;
-    options.can_read = is_own_counter;
-    return modify(key, adding(amount), options);
+    return modify(key, adding(amount), for_increment(amount, std::move(options)));
   }
 
   // These overloads take a TTL in place of the options.
@@ -101,7 +101,8 @@ class TypedAtomicCalls {
                    TouchOptions options = {}) {
     bytes().touch_async(prefixed(key), ttl, std::move(done), options);
   }
-  void add_async(std::string_view key, const T& value, Done done, const AtomicOptions& options = {}) {
+  void add_async(std::string_view key, const T& value, Done done, AtomicOptions options = {}) {
+    options.spelling = spelling();
     bytes().add_async(prefixed(key), detail::encode_to_string(value), report_to(std::move(done)), options);
   }
   void take_async(std::string_view key, Done done, AtomicOptions options = {}) {
@@ -119,9 +120,7 @@ class TypedAtomicCalls {
   void increment_async(std::string_view key, T amount, Done done, AtomicOptions options = {})
     requires std::integral<T>
   {
-    options.set.keep_ttl = true;
-    options.can_read = is_own_counter;
-    modify_async(key, adding(amount), std::move(done), options);
+    modify_async(key, adding(amount), std::move(done), for_increment(amount, std::move(options)));
   }
   void count_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
                    CountCallback done, const AtomicOptions& options = {}) {
@@ -165,6 +164,22 @@ class TypedAtomicCalls {
     const bool is_text =
         value.find_first_not_of("0123456789", value.starts_with('-') ? 1 : 0) == std::string_view::npos;
     return decodes(value) && !(is_text && sizeof(T) >= 4);
+  }
+  /// Members can add up an integer only if it has the standard codec.
+  static constexpr Spelling spelling() {
+    if constexpr (std::integral<T> && !std::same_as<T, bool> && sizeof(T) <= 8) {
+      const Spelling first = std::is_signed_v<T> ? Spelling::int8 : Spelling::uint8;
+      if (std::derived_from<Codec<T>, PlainCodec<T>> && std::endian::native == std::endian::little)
+        return static_cast<Spelling>(static_cast<int>(first) + std::countr_zero(sizeof(T)));
+    }
+    return Spelling::none;
+  }
+  static AtomicOptions for_increment(T amount, AtomicOptions options) {
+    options.set.keep_ttl = true;
+    options.can_read = is_own_counter;
+    options.spelling = spelling();
+    options.added = static_cast<std::int64_t>(amount);
+    return options;
   }
   static auto adding(T amount) {
     return [amount](std::optional<T> held) -> std::optional<T> {

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "crdt/lineage/change.hpp"
 #include "crdt/memory/block.hpp"
 #include "gossip/wire/codec.hpp"
 
@@ -143,6 +144,21 @@ inline Records attributed_records() {
   return records;
 }
 
+/// Two counters, of which the second has attributes too.
+inline Records counter_records() {
+  Records records{
+      .records = {value({hlc(4), origin(1)}, "visits", "7"), value({hlc(5), origin(1)}, "calls", "7")}};
+  records.records[1].block = with_attributes(records.records[1].block);
+  for (crdt::Outgoing& record : records.records) {
+    const crdt::Block& plain = *record.block;
+    const crdt::LineageChange change{record.meta.stamp, plain.value(), false, Spelling::decimal, 2};
+    record.block =
+        crdt::BlockRef{crdt::Block::make(plain.key(), plain.value(), false, plain.attributes().bytes(),
+                                         crdt::created_lineage(change, hlc(2), hlc(1)))};
+  }
+  return records;
+}
+
 inline Chunk attributed_chunk() {
   Chunk last = chunk(7, 262'145, 262'144);
   last.block = with_attributes(last.block);
@@ -225,6 +241,9 @@ inline std::vector<Message> all() {
       confirming_records(),
       attributed_records(),
       attributed_chunk(),
+      counter_records(),
+      DecideRequest{.operation = {.key = "k", .spelling = Spelling::pickle, .edited_fields = "names"}},
+      DecideAnswer{.lineage = "of a held value"},
       Records{},
       Heartbeat{.stream = 8,
                 .complete = true,
@@ -355,7 +374,8 @@ inline std::vector<crdt::Outgoing> resend(const std::vector<crdt::Incoming>& rec
   for (const crdt::Incoming& record : received) {
     crdt::BlockRef block;
     if (record.has_value)
-      block = crdt::BlockRef{crdt::Block::make(record.key, record.value, false, record.attributes)};
+      block = crdt::BlockRef{
+          crdt::Block::make(record.key, record.value, false, record.attributes, record.lineage)};
     if (record.large_bytes != 0)
       block = crdt::BlockRef{crdt::Block::make({}, std::string(record.large_bytes, 'v'))};
     records.push_back({record.meta, std::move(block), record.is_held});
@@ -393,8 +413,8 @@ inline Message resend(const Received& received) {
               message.deadline, message.large_bytes, message.offset};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideAnswer>) {
           return DecideAnswer{
-              message.id,    message.outcome,   message.is_confirming, resend(message.records),
-              message.taken, message.attributes};
+              message.id,    message.outcome,    message.is_confirming, resend(message.records),
+              message.taken, message.attributes, message.lineage};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedClaim>) {
           return Claim{.hash = message.hash,
                        .kind = message.kind,
@@ -494,6 +514,7 @@ class Text {
       } else {
         line(block->key().size(), block->value().size(), block->key(), '|', block->value());
         if (block->has_attributes()) line("attributes", block->attributes().bytes());
+        if (block->has_lineage()) line("lineage", block->lineage());
       }
     }
   }
@@ -575,6 +596,7 @@ class Text {
     line(static_cast<int>(o.condition), static_cast<int>(o.action), o.seen, o.amount, o.keeps_expiry);
     const crdt::EntryPlan plan{o.entry, Ms{0}, o.ttl, crdt::limits::ttl_max};
     line(static_cast<int>(o.renewal), plan.ttl().count(), plan.attributes());
+    line(static_cast<int>(o.spelling), o.edited_fields);
     line(m.deadline.time_since_epoch().count(), m.large_bytes, m.offset);
     if (o.expires) line("expires", o.expires->time_since_epoch().count());
     if (o.lost) line("lost", o.lost->as_of.raw, n(o.lost->origin));
@@ -583,7 +605,7 @@ class Text {
   void add(const DecideAnswer& m) {
     line("decideAnswer", static_cast<std::uint64_t>(m.id), static_cast<int>(m.outcome), m.is_confirming);
     if (m.taken) line("taken", *m.taken);
-    line(m.attributes);
+    line(m.attributes, m.lineage);
     add(m.records);
   }
   void add(const Confirmation& m) {

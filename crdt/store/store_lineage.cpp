@@ -1,0 +1,91 @@
+// crdt/store/store_lineage.cpp – decides which operations write a lineage, and from what it descends. See
+// lineage/lineage.hpp.
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "crdt/lineage/encoding.hpp"
+#include "crdt/store/sighting.hpp"
+#include "crdt/store/store_hold.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+/// Returns how an operation changes the entry, or nullopt if concurrent changes cannot be merged with it. That is so for
+/// a change of the type, and for any change of a number but an addition.
+std::optional<LineageChange> mergeable_change(const Operation& operation, const Block* entry,
+                                              std::string_view value, bool is_hash) {
+  using enum Operation::Action;
+  LineageChange change{.value = value,
+                       .is_hash = is_hash,
+                       .spelling = operation.action == increment ? Spelling::decimal : operation.spelling,
+                       .edited_fields = operation.edited_fields};
+  if (change.spelling != Spelling::none) change.amount = operation.amount;
+  if (entry == nullptr || operation.action == expire) {
+    const bool is_known =
+        is_hash || change.spelling != Spelling::none || (entry != nullptr && entry->has_lineage());
+    return is_known || looks_like_number(value) ? std::optional{change} : std::nullopt;
+  }
+  if (entry->is_hash() != is_hash) return std::nullopt;
+  if (is_hash || operation.action == increment) return change;
+  const std::optional<std::int64_t> before = parse_number(entry->value(), change.spelling);
+  const std::optional<std::int64_t> sum = parse_number(value, change.spelling);
+  if (!before || !sum) return std::nullopt;
+  change.amount = wrapping_difference(*sum, *before);
+  return change;
+}
+
+/// Returns whether a lineage goes back to this time. An erase of a tag at that time would end it.
+bool was_born_by(std::string_view lineage, Hlc time) {
+  return !time.is_zero() && LineageReader{lineage}.head().value_or(LineageHead{}).born <= time;
+}
+
+}  // namespace
+
+/// Returns the last time at which a key without an entry is known to have ended. An eviction ends nothing once all
+/// members have the evicted record, because none of them holds anything older then. The shard must be locked.
+Hlc StoreCore::last_end_of(Shard& shard, const LookupKey& key, const Sighting& seen, const Tags& tags) const {
+  const bool is_evicted = seen.meta && seen.is_elsewhere && shard.find(key).absence() != Absence::doubtful &&
+                          shard.stubs().is_acknowledged(seen.meta->stamp, false);
+  const Hlc own_end = is_evicted ? Hlc{} : seen.meta ? seen.meta->as_of : gc_floor_.highest();
+  return std::max({own_end, shard.cleared().as_of, erased_tags_.erased_at(tags), seen.tag_erases.latest,
+                   seen.tag_erases.unknown_up_to});
+}
+
+/// Returns the lineage of the planned record, or nothing. A new lineage must name its record's version, so this sets
+/// `planned.as_of` for a creation.
+std::string StoreCore::plan_lineage(const Operation& operation, const Sighting& seen, std::string_view value,
+                                    Amendment& planned, WallMs wall) {
+  const Attributes attributes{planned.plan.attributes()};
+  std::optional<LineageChange> change =
+      mergeable_change(operation, seen.entry.get(), value, attributes.is_hash());
+  if (!change) return {};
+  if (planned.as_of) clock_.lift(*planned.as_of);
+  change->stamp = {clock_.tick(wall), self()};
+  const Hlc tags_erased = std::max(seen.tag_erases.latest, seen.tag_erases.unknown_up_to);
+
+  if (const Block* const entry = seen.entry.get()) {
+    const std::string root = entry->has_lineage()
+                                 ? std::string{}
+                                 : root_lineage(as_incoming(*seen.meta, entry), plain_record_rules());
+    const std::string_view lineage = entry->has_lineage() ? entry->lineage() : root;
+    if (operation.action == Operation::Action::expire)
+      return touched_lineage(lineage, value, change->stamp.hlc);
+    if (attributes.tag_count() > entry->attributes().tag_count() && was_born_by(lineage, tags_erased))
+      return {};
+    change->gives_ttl = !operation.keeps_expiry;
+    return changed_lineage(lineage, entry->value(), *change);
+  }
+  // A hash that gets a field again goes on from its hidden entry, which knows the removed fields.
+  if (seen.emptied && change->is_hash && !was_born_by(seen.emptied->lineage(), tags_erased)) {
+    change->gives_ttl = true;
+    return changed_lineage(seen.emptied->lineage(), {}, *change);
+  }
+  change->gives_ttl = !cap(operation.max_ttl).is_unlimited(planned.plan.ttl());
+  const Hlc born = planned.as_of.value_or(change->stamp.hlc);
+  std::string lineage = created_lineage(*change, born, std::min(seen.ended, Hlc{born.raw - 1}));
+  if (!lineage.empty()) planned.as_of = born;
+  return lineage;
+}
+
+}  // namespace geolru::crdt
