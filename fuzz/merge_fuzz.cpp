@@ -1,5 +1,6 @@
 // fuzz/merge_fuzz.cpp – delivers a history of records to two stores in different orders, while time passes. After
 // each step, a store must hold and serve exactly what merge_model.hpp says. A failure prints the history.
+// The same input then drives the counters and hashes of lineage_history.hpp.
 #include <algorithm>
 #include <array>
 #include <cstdint>
@@ -14,6 +15,7 @@
 #include "crdt/store/store.hpp"
 #include "fuzz/check.hpp"
 #include "fuzz/input.hpp"
+#include "fuzz/lineage_history.hpp"
 #include "fuzz/merge_model.hpp"
 
 namespace {
@@ -310,5 +312,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
   }
   end_batch({wall, true});
+  Input again{{data, size}};
+  lineage_history::History{again}.run();
   return 0;
 }

@@ -30,6 +30,7 @@
 #include "demo/sim/scenarios/room.hpp"
 #include "demo/sim/scenarios/short_pause.hpp"
 #include "demo/sim/scenarios/slow_link.hpp"
+#include "demo/sim/scenarios/sums.hpp"
 #include "demo/sim/scenarios/thaw.hpp"
 #include "demo/sim/scenarios/unfit.hpp"
 
@@ -83,6 +84,7 @@ constexpr auto scripts = std::to_array<Script>({
     {"atomic calls checked beside short pauses", 1, 0, with_seed<check_short_pauses>},
     {"sessions checked after an overflow of the reserve", 2, 1, with_seed<check_overflow>},
     {"entries checked after their first retention", 4, 2, with_seed<check_months>},
+    {"additions checked in their sums", 1, 0, with_seed<check_sums>},
 });
 
 Tally tally_of(Cluster& cluster) {
