@@ -86,6 +86,9 @@ def verdict(facts):
              f"  keys compared      {compared['keys']:,} on {compared['nodes']} nodes; {compared['live']:,} live,"
              f" {compared['everywhere']:,} of them held by all; some are the demo's own",
              f"  disagreements      {len(compared['disagreements'])}"]
+    counter = facts["counter"]
+    lines.append(f"  one counter        {counter['inside']} increments in {cut['region']} and {counter['outside']}"
+                 f" outside, during the partition; {counter['nodes']} nodes read {' or '.join(counter['sums'])}")
     killed = facts["killed"]
     lines.append(f"  after the kill     {killed['received']:,} writes of {killed['node']} had been received by others;"
                  f" {len(killed['lost'])} lost")

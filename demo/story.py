@@ -120,7 +120,7 @@ class Story:
                              "agreed_after_s": time.monotonic() - began if agreed else None}
         if not agreed:
             self.problem("Consistent", "the nodes did not catch up after the partition")
-        self.trials.after_partition()
+        self.facts["counter"] = self.trials.after_partition()
         self.check_written_before_heal()
         self.facts["phase"] = "healed"
         self.look("agreed")

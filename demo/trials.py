@@ -11,6 +11,7 @@ FORMATS = {"JSON": '{"id": 42, "name": "Ada", "roles": ["admin"]}',
            "Protocol Buffers": "\x08\x2a\x12\x03Ada\x18\x00",  # The fields 42, "Ada" and false.
            "UTF-8 text": "こんにちは、\nAda"}
 TTL_S = 2
+INCREMENTS_INSIDE, INCREMENTS_OUTSIDE = 30, 70
 # Nodes keep their own clocks. A TTL that restarted on arrival in Asia would end 106 ms late.
 CLOCK_TOLERANCE_S = 0.05
 
@@ -57,7 +58,7 @@ class Trials:
         self.replicate("Writes in real time", {"erased": "old"})
 
     def during_partition(self, isolated: str) -> None:
-        """Writes one key on both sides, and erases another key on one side."""
+        """Writes one key and increments another on both sides, and erases a third on one side."""
         inside = self.node_in(isolated)
         outside = next(node for node in self.nodes if node.region != isolated)
         for key, value in GREETING.items():
@@ -67,11 +68,17 @@ class Trials:
         outside.ask("set conflict earlier")
         time.sleep(CLOCK_TOLERANCE_S)
         inside.ask("set conflict later")
+        for node in [inside] * INCREMENTS_INSIDE + [outside] * INCREMENTS_OUTSIDE:
+            node.ask("increment visits")
 
-    def after_partition(self) -> None:
-        """Called once every node reports that it has the writes of the partition."""
+    def after_partition(self) -> dict[str, Any]:
+        """Called once every node reports that it has the writes of the partition. Returns what the counter reads."""
         self.expect("Consistent", "conflict", "later")
         self.expect("Consistent", "erased", None)
+        self.expect("Consistent", "visits", str(INCREMENTS_INSIDE + INCREMENTS_OUTSIDE))
+        sums = self.read("visits")
+        return {"inside": INCREMENTS_INSIDE, "outside": INCREMENTS_OUTSIDE, "nodes": len(sums),
+                "sums": sorted(set(map(str, sums.values())))}
 
     def expiry(self) -> dict[str, float]:
         """Returns the age in seconds at which an entry vanished, for each node that was seen to serve it."""

@@ -55,6 +55,14 @@ Json load(Node& node, const Arguments& arguments) {
   return answer;
 }
 
+Json increment(Node& node, const Arguments& arguments) {
+  const Decided decided = node.cache.increment(arguments[0], 1, {.timeout = std::chrono::seconds{5}});
+  if (decided.outcome == Decided::Outcome::declined) throw std::invalid_argument{"the value is no integer"};
+  if (!decided) throw std::runtime_error{"the key's decider has not answered"};
+  node.last_write = decided.token;
+  return found(decided.value);
+}
+
 Json erase(Node& node, const Arguments& arguments) {
   node.last_write = node.cache.erase(arguments[0]);
   return ok;
@@ -132,6 +140,7 @@ constexpr std::array data_table{
     Command{"get", "get KEY", 1, 1, get},
     Command{"load", "load KEY VALUE [TTL] [TAKES]: get_or_load with a loader that returns VALUE, after TAKES",
             2, 4, load},
+    Command{"increment", "increment KEY: adds 1, and returns the sum", 1, 1, increment},
     Command{"erase", "erase KEY", 1, 1, erase},
     Command{"erase-tag", "erase-tag TAG: erases all entries with the tag, on all nodes", 1, 1, erase_tag},
     Command{"clear", "clear", 0, 0, clear},
