@@ -122,7 +122,8 @@ class Atomic(Base):
 
         An absent key counts as 0, and is created with `ttl` and `tags`. Raises ValueError for other values.
         To share a counter with C++ or with INCR, use the raw or JSON codec. The largest sum is 2**63 - 1 with
-        the raw codec, and 2**64 - 1 with msgpack.
+        the raw codec, and 2**64 - 1 with msgpack. With the built-in codecs, the increments of all regions add
+        up, as far as the sum has 64 bits with a sign.
         """
         terms = _terms(ttl, tags, timeout, alone_if_unreachable, renews)
         return self._decide(_decisions.increment, key, amount, terms)

@@ -29,8 +29,8 @@ struct TouchOptions {
   /// can always reach half of that time from now. The price is that the call may undo an erase which takes longer than
   /// that half to arrive, as in a long partition. `Options::max_ttl` replaces the 49 days if it is set.
   ///
-  /// It can also undo a concurrent change that has a shorter TTL or keeps the expiry, such as an HSET in
-  /// another region. Give all calls the same TTL, and send EXPIRE in one pipeline or script with each HSET.
+  /// It can also undo a concurrent change that has a shorter TTL or keeps the expiry, such as a `modify` in
+  /// another region, so give all calls the same TTL. Increments and changes of a hash's fields are not undone.
   bool renews = false;
 };
 

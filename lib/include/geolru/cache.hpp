@@ -516,10 +516,9 @@ class GEOLRU_API Cache {
   ///   - It replicates the whole value again (see `TouchOptions::slack`), so keep sessions small.
   ///   - The entry keeps its tags. `TouchOptions::renews` says how long it can live.
   ///   - It can undo a write that follows the value's own write within 2 ms, or within `Options::max_drift`
-  ///     if clocks differ. That window grows by 1 ms for each 4,096 increments or 2,048 other atomic changes
-  ///     of the value.
+  ///     if clocks differ. That window grows by 1 ms for each 2,048 atomic changes of the value.
   ///   - With `TouchOptions::renews`, it can undo an erase that a long partition has delayed.
-  ///   - It loses to a concurrent `modify` or `increment`, which keeps the old expiry. Use `expire` there.
+  ///   - It loses to a concurrent `modify`. If it meets a concurrent `increment`, both hold.
   ///   - It may not lengthen a TTL of up to `Options::max_drift`, which marks a load just after a write. Set
   ///     the value again, or use `AtomicOptions::renews_fully`; both can undo a concurrent erase.
   ///   - It can lengthen the short TTL of an outdated row, so do not use it on `Options::database_keys`.
@@ -542,6 +541,7 @@ class GEOLRU_API Cache {
   ///     crash can lose a decider's last results, and a key that all nodes have evicted is absent.
   ///   - If another node may hold the key's value, the call waits for it; see `AtomicOptions::timeout`.
   ///   - A change of an existing entry loses to a concurrent set or erase, with the exceptions of `touch`.
+  ///   - Concurrent increments add up. Of concurrent calls of `modify` or `swap`, only one holds.
   ///   - A decider that resumes after a freeze skips a waiting call if the caller may have timed out, or if
   ///     another member may have executed the call meanwhile. It can detect either case only if its clock
   ///     kept running during the freeze.
@@ -557,12 +557,11 @@ class GEOLRU_API Cache {
   /// Adds `amount` to the value of `key`, which is decimal text, and returns the sum as such text. An absent
   /// key counts as 0 and is created with `options.set`; an existing one keeps its expiry and tags. The
   /// outcome is `declined` if the value is no 64-bit integer or the sum overflows.
+  ///
+  /// The increments of all regions add up once they have arrived, so two regions can return the same sum.
   Decided increment(std::string_view key, std::int64_t amount, const AtomicOptions& options = {});
   /// Like `touch` without slack, but in order with the key's other atomic calls. Returns the value, or the
   /// outcome `declined` if the key is absent.
-  ///
-  /// A counter's first TTL is lost if other regions meanwhile increment it more than 4,096 times, or as few
-  /// as five times if clocks differ. Pass the TTL to `increment` instead.
   Decided expire(std::string_view key, std::chrono::milliseconds ttl, const AtomicOptions& options = {});
   /// Like `update`, but atomic in the region. `change` runs on this node, first with this node's value, and
   /// again if the decider has a different value. If `change` returns nullopt, the outcome is `declined`.
@@ -599,8 +598,9 @@ class GEOLRU_API Cache {
   /// nullopt if this region's decider did not answer, or on an overflow.
   ///
   /// Windows begin at multiples of `window` since 1970. The sum has all of this region's counts and those
-  /// that have arrived from other regions, for which the call never waits. `get`, `erase`, `scan` and `watch`
-  /// do not see counters: read one by adding 0, and reset it with `erase_tag(name)`. Throws
+  /// that have arrived from other regions, for which the call never waits. While the decider is late, each
+  /// member adds its counts itself, and learns those of its neighbours in the same way. `get`, `erase`, `scan`
+  /// and `watch` do not see counters: read one by adding 0, and reset it with `erase_tag(name)`. Throws
   /// std::invalid_argument unless `window` is positive, and at most 49 days and `Options::max_ttl`.
   std::optional<std::int64_t> count(std::string_view name, std::int64_t amount,
                                     std::chrono::milliseconds window, const AtomicOptions& options = {});
