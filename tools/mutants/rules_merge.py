@@ -1,4 +1,4 @@
-"""Mutants of each clause of `compare` and `merge`, which the corpus of the merge fuzzer must notice.
+"""Mutants of the clauses of `compare`, `merge` and `join`, which the merge fuzzer's corpus must notice.
 
 Each entry is the rule, the text to replace, and its replacement.
 """
@@ -49,7 +49,7 @@ MERGE = [
     ("a value expires in its last millisecond", "expires() > facts.now", "expires() >= facts.now"),
     ("a value with an unsafe stamp is dropped", "incoming.meta.stamp.hlc > facts.unsafe_up_to", "true"),
     ("the last unsafe stamp counts", "stamp.hlc > facts.unsafe_up_to", "stamp.hlc >= facts.unsafe_up_to"),
-    ("a doubtful value is dropped", " && !doubts", ""),
+    ("a doubtful value is dropped", " && !is_doubtful(held, incoming, facts)", ""),
     ("a safe version is not doubtful", "  if (incoming.meta.as_of > facts.unsafe_up_to) return false;\n", ""),
     ("the last unsafe version counts", "as_of > facts.unsafe_up_to", "as_of >= facts.unsafe_up_to"),
     ("a current value ends the doubt", "!facts.is_held_current || ", "true || "),
@@ -58,15 +58,27 @@ MERGE = [
     ("the doubt about a new tag stays", "return !std::ranges::includes(",
      "return false && std::ranges::includes("),
     ("fewer tags raise no doubt", "std::ranges::includes(", "std::ranges::equal("),
-    ("a cleared value is dropped", " && incoming.meta.version() > facts.cleared", ""),
+    ("a cleared value is dropped", "incoming.meta.version() > facts.cleared", "true"),
     ("a value of the clear's version is dropped", "version() > facts.cleared", "version() >= facts.cleared"),
     ("a value that a tag erase covers is dropped", "if (facts.is_tag_erased)", "if (false)"),
     ("a stub records a tag erase", "incoming_stub, Absence::tag_erased}", "incoming_stub}"),
-    ("a stub records a doubt", "doubts ? Absence::doubtful", "false ? Absence::doubtful"),
-    ("a stub records no other doubt", "doubts ? Absence::doubtful", "true ? Absence::doubtful"),
+    ("a stub records a doubt", "is_doubtful(held, incoming, facts) ?", "false ?"),
+    ("a stub records no other doubt", "is_doubtful(held, incoming, facts) ?", "true ?"),
     ("a stub records a lack of space", "facts.no_space.value_or(absence)", "absence"),
+]
+
+JOIN = [
+    ("a part that only the loser has stays", "&& !us.has_seen(part, them))", "&& false)"),
+    ("a part that both have counts once",
+     "std::ranges::none_of(ours, std::bind_front(&Part::is_same, &part)) && !us.has_seen(part, them)",
+     "true"),
+    ("the later copy of a cell wins",
+     "us.rank(part) >= them.rank(*copy)", "us.rank(part) <= them.rank(*copy)"),
+    ("a part that the other side removed is dropped", "!them.has_seen(part, us)", "true"),
 ]
 
 BY_NAMED_TESTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
     (f"merge fuzzer: {rule}", [(path, old, new)], ["replay merge"])
-    for path, rows in (("crdt/register.cpp", COMPARE), ("crdt/merge.cpp", MERGE)) for rule, old, new in rows]
+    for path, rows in (("crdt/register.cpp", COMPARE), ("crdt/merge.cpp", MERGE),
+                       ("crdt/lineage/join.cpp", JOIN))
+    for rule, old, new in rows]

@@ -12,7 +12,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "if (const auto order = value_hash(a) <=> value_hash(b); order != 0) return order;\n"
      "  if (const auto order = a.key <=> b.key; order != 0) return order;\n"
      "  if (const auto order = a.value <=> b.value; order != 0) return order;\n"
-     "  return a.attributes <=> b.attributes;",
+     "  if (const auto order = a.attributes <=> b.attributes; order != 0) return order;\n"
+     "  return a.lineage <=> b.lineage;",
      "static_cast<void>(value_hash);\n  return std::weak_ordering::equivalent;"),
     ("clock: what is learned lifts it", "crdt/clock.cpp",
      "  lift(remote);\n", ""),
