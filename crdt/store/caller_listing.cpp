@@ -118,7 +118,7 @@ Explanation CallerStore::explain_slot(std::string_view key, WallMs wall) {
     explanation.absence = Absence::doubtful;
   } else if (known.block()->key() != key) {
     explanation.state = Explanation::State::other_key;
-  } else if (known.block()->is_absent() && known.block()->is_hash()) {
+  } else if (known.block()->is_hidden_hash()) {
     explanation.state = Explanation::State::erased;
   } else {
     explanation.state =

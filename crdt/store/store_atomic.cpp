@@ -67,7 +67,7 @@ StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const B
   }
   if (!shard.serves(meta, value, now) || !value->has_key(key.key)) return {meta, {}};
   if (Shard::has_fresh_value(*value, now)) return {meta, BlockRef::share(value)};
-  return {meta, {}, false, BlockRef::share(value->is_absent() && value->is_hash() ? value : nullptr)};
+  return {meta, {}, false, BlockRef::share(value->is_hidden_hash() ? value : nullptr)};
 }
 
 /// The shard must be locked.
@@ -121,7 +121,7 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
         is_tag_erased(how.copy->attributes(), how.copy->as_of(), of_copy))
       seen.entry = seen.emptied = {};
     seen.takes_lineage = takes_lineage;
-    if (takes_lineage && !seen.entry) seen.ended = last_end_of(shard, key, seen, operation.entry.tags);
+    if (takes_lineage && !seen.entry) seen.ended = last_end_of(shard, key, seen, operation);
     const bool is_set = operation.action == Action::set || (operation.action == Action::amend && !seen.entry);
     const bool is_save = operation.action == Action::erase && operation.is_save && rule == KeyRule::session;
     if (is_save || (is_set && rule != KeyRule::none)) {
@@ -279,7 +279,7 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
     const Stored stored = put_own(shard, meta, key, std::move(block), Provenance::written, written);
     if (decision.entry) decision.entry.get()->set_write(meta.as_of, stamp.hlc, meta.ttl_ms, 0);
     if (stored.block != nullptr) {
-      shard.evictor().note_read(*stored.block);
+      if (operation.action != Action::erase) shard.evictor().note_read(*stored.block);
       decision.entry = BlockRef::share(stored.block);
     }
     if (planned.is_dropped) session_sets_dropped_.fetch_add(1, std::memory_order_relaxed);

@@ -40,16 +40,25 @@ bool was_born_by(std::string_view lineage, Hlc time) {
   return !time.is_zero() && LineageReader{lineage}.head().value_or(LineageHead{}).born <= time;
 }
 
+/// Returns whether an operation that creates a counter only adds to it.
+bool only_adds(const Operation& creation) {
+  return creation.action == Operation::Action::increment ||
+         (!creation.entry.is_hash && parse_number(creation.value, creation.spelling) == creation.amount);
+}
+
 }  // namespace
 
-/// Returns the last time at which a key without an entry is known to have ended. An eviction ends nothing once all
-/// members have the evicted record, because none of them holds anything older then. The shard must be locked.
-Hlc StoreCore::last_end_of(Shard& shard, const LookupKey& key, const Sighting& seen, const Tags& tags) const {
-  const bool is_evicted = seen.meta && seen.is_elsewhere && shard.find(key).absence() != Absence::doubtful &&
+/// Returns the last time at which a key without an entry is known to have ended. For an addition, an eviction ends
+/// nothing once all members have the evicted record, because none of them holds anything older then. Any other creation
+/// may refill the key from a database, and must replace the evicted value. The shard must be locked.
+Hlc StoreCore::last_end_of(Shard& shard, const LookupKey& key, const Sighting& seen,
+                           const Operation& creation) const {
+  const bool is_evicted = seen.meta && seen.is_elsewhere && only_adds(creation) &&
+                          shard.find(key).absence() != Absence::doubtful &&
                           shard.stubs().is_acknowledged(seen.meta->stamp, false);
   const Hlc own_end = is_evicted ? Hlc{} : seen.meta ? seen.meta->as_of : gc_floor_.highest();
-  return std::max({own_end, shard.cleared().as_of, erased_tags_.erased_at(tags), seen.tag_erases.latest,
-                   seen.tag_erases.unknown_up_to});
+  return std::max({own_end, shard.cleared().as_of, erased_tags_.erased_at(creation.entry.tags),
+                   seen.tag_erases.latest, seen.tag_erases.unknown_up_to});
 }
 
 /// Returns the lineage of the planned record, or nothing. A new lineage must name its record's version, so this sets

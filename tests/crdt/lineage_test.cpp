@@ -63,7 +63,8 @@ std::string heal(Member& a, Member& b, std::int64_t now) {
   if (GENERATE(false, true)) b.learn(a, now);
   a.learn(b, now);
   b.learn(a, now);
-  CHECK(a.learn(b, now) == Applied::unchanged);
+  a.learn(b, now);
+  CHECK(b.learn(a, now) == Applied::unchanged);
   CHECK(a.value(now) == b.value(now));
   return a.value(now);
 }
@@ -122,17 +123,27 @@ TEST_CASE("lineage: an erase, a set, a clear and a flush end a counter that has 
   b.learn(a, 0);
   a.add(1, 1, 20'000);
   REQUIRE(a.record().meta.as_of > hlc(3));
-  std::string expected = "-";
-  SECTION("erase") { b.execute({.action = Action::erase}, 2); }
-  SECTION("set") { b.execute({.action = Action::set, .value = expected = "text"}, 2); }
+  SECTION("erase") {
+    b.execute({.action = Action::erase}, 2);
+    CHECK(heal(a, b, 10) == "-");
+  }
+  SECTION("set") {
+    b.execute({.action = Action::set, .value = "text"}, 2);
+    CHECK(heal(a, b, 10) == "text");
+  }
   SECTION("new counter") {
     b.execute({.action = Action::erase}, 2);
     b.add(7, 2);
-    expected = "7";
+    CHECK(heal(a, b, 10) == "7");
   }
-  SECTION("clear") { static_cast<void>(b.store.clear(at(2))); }
-  SECTION("flush") { static_cast<void>(b.store.erase_tag(database_zero, at(2))); }
-  CHECK(heal(a, b, 10) == expected);
+  SECTION("clear") {
+    static_cast<void>(b.store.clear(at(2)));
+    CHECK(heal(a, b, 10) == "-");
+  }
+  SECTION("flush") {
+    static_cast<void>(b.store.erase_tag(database_zero, at(2)));
+    CHECK(heal(a, b, 10) == "-");
+  }
 }
 
 TEST_CASE("lineage: the release of one region's lock does not end that of another", "[lineage]") {
@@ -169,8 +180,9 @@ TEST_CASE("lineage: a copy without its lineage never makes a change count twice"
   b.take(stripped, 0);
   b.add(100, 10);
   a.add(10, 20);
+  // A plain copy of a changed counter cannot be joined, so one side's crossing change is lost.
   const bool was_new = stripped.value == "1";
-  CHECK(heal(a, b, 30) == (was_new ? "111" : "12"));
+  CHECK(heal(a, b, 30) == (was_new ? "111" : "102"));
 }
 
 TEST_CASE("lineage: it stays small however many nodes count, and loses nothing", "[lineage]") {
@@ -208,6 +220,30 @@ TEST_CASE("lineage: an evicted counter stays in the reserve until all peers have
     a.add(100, 30);
     CHECK(heal(a, b, 40) == "111");
   }
+  SECTION("a refill replaces it") {
+    b.learn(a, 20);
+    a.store.keep_unacknowledged(std::make_shared<Stamps>(Stamps{{Origin{1}, hlc(20)}}));
+    a.execute({.condition = Operation::Condition::absent, .action = Action::set, .value = "11"}, 30);
+    CHECK(heal(a, b, 40) == "11");
+  }
+}
+
+TEST_CASE("lineage: hidden hashes displace no live entry", "[lineage]") {
+  StoreOptions options{.capacity_bytes = 1 << 20, .capacity_entries = 1000};
+  if (GENERATE(false, true)) options.key_rules.add("s:", KeyRule::none);
+  Store store{options, Origin{1}};
+  for (int i = 0; i < 100; ++i)
+    static_cast<void>(store.set("s:live" + std::to_string(i), "session", 1h, at(0)));
+  const std::string hash = hash_of({"field", "1"});
+  for (int i = 0; i < 5000; ++i) {
+    const std::string key = "s:" + std::to_string(i);
+    for (const Action action : {Action::amend, Action::erase}) {
+      const Operation operation{
+          .key = key, .action = action, .value = hash, .ttl = 1h, .entry = {.is_hash = true}};
+      REQUIRE(store.execute(operation, {.lacks_nothing = true}, at(10)).outcome == Outcome::written);
+    }
+  }
+  for (int i = 0; i < 100; ++i) CHECK(store.get("s:live" + std::to_string(i), at(20)));
 }
 
 TEST_CASE("lineage: local caches, rows, sets and large hashes have none", "[lineage]") {
