@@ -72,7 +72,7 @@ class Trials:
             node.ask("increment visits")
 
     def after_partition(self) -> dict[str, Any]:
-        """Called once every node reports that it has the writes of the partition. Returns what the counter reads."""
+        """Called once every node has the writes of the partition. Returns what the counter reads."""
         self.expect("Consistent", "conflict", "later")
         self.expect("Consistent", "erased", None)
         self.expect("Consistent", "visits", str(INCREMENTS_INSIDE + INCREMENTS_OUTSIDE))

@@ -28,7 +28,8 @@ def test_concurrent_changes_of_both_regions_hold(distant):
             "transaction": lambda key, amount: [["MULTI"], ["INCRBY", key, amount + 1], ["DECR", key],
                                                 ["EXPIRE", key, 1000], ["GET", key], ["EXEC"]],
             "script": lambda key, amount: [["EVAL", SCRIPT, 1, key, amount]]}
-    here.pipeline([*(["SET", f"old:{way}", 100] for way in ways), ["HSET", "user", "a", 1, "b", 1, "c", 1, "n", 5],
+    here.pipeline([*(["SET", f"old:{way}", 100] for way in ways),
+                   ["HSET", "user", "a", 1, "b", 1, "c", 1, "n", 5],
                    ["HSET", "room", "ada", 1], ["HSET", "refilled", "ada", 1], ["WAIT", 1, 0]])
     eventually(lambda: there("EXISTS", "refilled"))
     with distant.cut_off(0):
@@ -36,11 +37,13 @@ def test_concurrent_changes_of_both_regions_hold(distant):
             for way, commands in ways.items():
                 client.pipeline(commands(f"old:{way}", amount) + commands(f"new:{way}", amount))
             client.pipeline([["HINCRBY", "user", "n", amount], ["HINCRBY", "stats", "all", amount]])
-        here.pipeline([["HSET", "user", "a", "earlier", "c", 1], ["EXPIRE", "user", 1000], ["HDEL", "room", "ada"],
+        here.pipeline([["HSET", "user", "a", "earlier", "c", 1], ["EXPIRE", "user", 1000],
+                       ["HDEL", "room", "ada"],
                        ["HDEL", "refilled", "ada"], ["HSET", "refilled", "eve", 1]])
         assert here.pipeline([["EXISTS", "room"], ["TYPE", "room"], ["KEYS", "room"]]) == [0, "none", []]
         time.sleep(0.01)
-        there.pipeline([["HSET", "user", "a", "later"], ["HDEL", "user", "b", "c"], ["HSET", "room", "bob", 1],
+        there.pipeline([["HSET", "user", "a", "later"], ["HDEL", "user", "b", "c"],
+                        ["HSET", "room", "bob", 1],
                         ["HSET", "refilled", "bob", 1]])
     assert here("WAIT", 1, 0) == there("WAIT", 1, 0) == 1
     for client in here, there:
@@ -58,5 +61,5 @@ def test_a_join_invalidates_the_copy_of_a_tracking_client(distant):
     reader("CLIENT", "TRACKING", "ON")
     with distant.cut_off(0):
         assert there("INCR", "tracked") == here("INCR", "tracked") == 1 and reader("GET", "tracked") == b"1"
-    assert reader.read()[1] == [b"tracked"]
+    assert reader.invalidated() == [b"tracked"]
     assert reader("GET", "tracked") == b"2"

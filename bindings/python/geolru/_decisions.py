@@ -166,7 +166,8 @@ def take(replica: Replica, key: Key, default: Any, terms: CallTerms) -> Steps[An
     while True:
         value = replica.decode(seen.data(), False) if seen else MISSING
         change: Literal[False] | None = None if value is MISSING else False
-        result = yield from _result(replica.node.swap(key, seen, change, True, turn, terms, *_codecs.NO_ADDITION))
+        result = yield from _result(
+            replica.node.swap(key, seen, change, True, turn, terms, *_codecs.NO_ADDITION))
         if result.is_written:
             return default if value is MISSING else value
         seen, turn = result.entry, result.number
@@ -187,8 +188,8 @@ def modify(replica: Replica, key: Key, function: Callable[[Any], Any], keep_ttl:
            terms: CallTerms, must_decode: bool = False, added: Any = None) -> Steps[tuple[bool, Any]]:
     """Returns whether the key was written, and its value. `function` gets MISSING for an absent key.
 
-    An exception of `function` counts only once the decider has said that its argument was current. If `function`
-    only adds the integer `added`, its change merges with concurrent increments.
+    An exception of `function` counts only once the decider has said that its argument was current. If
+    `function` only adds the integer `added`, its change merges with concurrent increments.
     """
     addition = _codecs.addition(replica.codec, added)
     seen, turn = replica.node.peek(key), 0
