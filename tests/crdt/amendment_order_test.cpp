@@ -54,11 +54,13 @@ struct Member {
   const std::string key;
 };
 
-/// Two members on each side of a partition, which has begun a second after the login on `a`.
+/// Two members on each side of a partition, which has begun a second after the login on `a`. If the
+/// value is a number, touches are joined instead of repeated.
 struct Sides {
-  explicit Sides(const std::string& key = "session:1", const EntryOptions& entry = {})
+  explicit Sides(const std::string& key = "session:1", const EntryOptions& entry = {},
+                 std::string_view value = "5")
       : a{1, key}, a2{2, key}, b{3, key}, b2{4, key} {
-    a.save("5", 600s, 0, entry);
+    a.save(value, 600s, 0, entry);
     for (Member* each : {&a2, &b, &b2}) each->learn(a, 0);
     for (Member* each : {&a, &a2, &b, &b2}) each->has_all_writes_before(1'000);
   }
@@ -146,7 +148,7 @@ TEST_CASE("repeat: a later, longer TTL survives an older touch, whether or not t
 }
 
 TEST_CASE("repeat: a member repeats only a later and longer amendment of a session", "[atomic]") {
-  Sides sides{GENERATE(as<std::string>{}, "session:1", "row:1", "other")};
+  Sides sides{GENERATE(as<std::string>{}, "session:1", "row:1", "other"), {}, "ada"};
   const bool is_session = sides.a.key == "session:1";
   SECTION("keys without the rule for sessions") {
     sides.b.touch(10s, 2'000);
@@ -177,12 +179,12 @@ TEST_CASE("repeat: a member repeats only a later and longer amendment of a sessi
 
 TEST_CASE("repeat: a member repeats a neighbour's touch only if its readers would miss", "[atomic]") {
   const std::int64_t now = GENERATE(6'000, 20'000);
-  Sides sides;
+  Sides sides{"session:1", {}, "ada"};
   sides.b.touch(10s, 2'000);
   sides.a.touch(100s, 5'000);
   sides.a2.learn(sides.a, 5'000);
   CHECK(sides.a2.learn(sides.b, now) == (now < 12'000 ? Applied::stored : Applied::outbid));
-  CHECK(sides.a2.value(now) == "5");
+  CHECK(sides.a2.value(now) == "ada");
 }
 
 TEST_CASE("repeat: a change wins over a later touch, also once it has expired", "[atomic]") {
