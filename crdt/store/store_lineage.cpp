@@ -40,10 +40,14 @@ bool was_born_by(std::string_view lineage, Hlc time) {
   return !time.is_zero() && LineageReader{lineage}.head().value_or(LineageHead{}).born <= time;
 }
 
-/// Returns whether an operation that creates a counter only adds to it.
-bool only_adds(const Operation& creation) {
-  return creation.action == Operation::Action::increment ||
-         (!creation.entry.is_hash && parse_number(creation.value, creation.spelling) == creation.amount);
+/// Returns whether a creation counts from zero: it only adds to its counter, or it adds to a field of its hash.
+bool is_addition(const Operation& creation) {
+  if (creation.action == Operation::Action::increment) return true;
+  if (!creation.entry.is_hash) return parse_number(creation.value, creation.spelling) == creation.amount;
+  for (HashReader edits{creation.edited_fields}; const auto edit = edits.next();) {
+    if (edit->content == mark_of_addition) return true;
+  }
+  return false;
 }
 
 }  // namespace
@@ -53,7 +57,7 @@ bool only_adds(const Operation& creation) {
 /// may refill the key from a database, and must replace the evicted value. The shard must be locked.
 Hlc StoreCore::last_end_of(Shard& shard, const LookupKey& key, const Sighting& seen,
                            const Operation& creation) const {
-  const bool is_evicted = seen.meta && seen.is_elsewhere && only_adds(creation) &&
+  const bool is_evicted = seen.meta && seen.is_elsewhere && is_addition(creation) &&
                           shard.find(key).absence() != Absence::doubtful &&
                           shard.stubs().is_acknowledged(seen.meta->stamp, false);
   const Hlc own_end = is_evicted ? Hlc{} : seen.meta ? seen.meta->as_of : gc_floor_.highest();
