@@ -206,7 +206,7 @@ Ref node_peek(Node& node, Arguments arguments) { return wrap_entry(node.cache().
 
 /// Begins a compare-and-swap. Arguments: the key; the expected entry, or None; the new value, None to keep
 /// the entry, or False to erase it; whether to keep the TTL; the `Swapped::turn` of the previous conflict, or
-/// 0; a `geolru._decisions.CallTerms`; and `AtomicOptions::spelling` and `AtomicOptions::added`.
+/// 0; a `geolru._decisions.CallTerms`; and optionally `AtomicOptions::spelling` and `AtomicOptions::added`.
 Ref node_swap(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   std::optional<FetchedEntry> seen;
@@ -220,8 +220,10 @@ Ref node_swap(Node& node, Arguments arguments) {
     change.value = bytes_of(arguments[2]);
   }
   AtomicOptions options = atomic_options_of(node, arguments[5]);
-  options.spelling = static_cast<Spelling>(amount_of(arguments[6]));
-  options.added = amount_of(arguments[7]);
+  if (arguments.or_none(6) != Py_None) {
+    options.spelling = static_cast<Spelling>(amount_of(arguments[6]));
+    options.added = amount_of(arguments[7]);
+  }
   return begin_pending(change.value.size(), [&](const SharedPending& pending) {
     const auto finish = [pending](Swapped swapped) {
       pending->finish(

@@ -166,8 +166,7 @@ def take(replica: Replica, key: Key, default: Any, terms: CallTerms) -> Steps[An
     while True:
         value = replica.decode(seen.data(), False) if seen else MISSING
         change: Literal[False] | None = None if value is MISSING else False
-        result = yield from _result(
-            replica.node.swap(key, seen, change, True, turn, terms, *_codecs.NO_ADDITION))
+        result = yield from _result(replica.node.swap(key, seen, change, True, turn, terms))
         if result.is_written:
             return default if value is MISSING else value
         seen, turn = result.entry, result.number
