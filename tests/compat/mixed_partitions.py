@@ -25,7 +25,7 @@ HISTORIES = {
     "saves": [SAVE] * 3,
     "touch": [TOUCH],
     "touches": [TOUCH] * 9,
-    "touch+save": [TOUCH, SAVE],
+    "touch+save": [TOUCH, "PEXPIRETIME {key}", SAVE],
     "shorten": ["PEXPIRE {key} {number}00"],
     "expire": ["PEXPIRE {key} 1"],
     "increment": ["INCRBY {key} {number}"],
@@ -102,10 +102,16 @@ def state_of(client):
 
 
 def change_sessions(clients):
+    """Returns (key, expiry time) for each touch that a save has followed."""
+    touched = set()
     for is_first, side, writer in itertools.product((True, False), (0, 1), (0, 1)):
         due = [each for each in SESSIONS
                if (each.first_side == side) == is_first and each.writers[side] == writer]
-        send(clients[2 * side + writer], [command for each in due for command in each.commands(side)])
+        commands = [command for each in due for command in each.commands(side)]
+        replies = send(clients[2 * side + writer], commands)
+        touched |= {(key, reply) for (name, key, *_), reply in zip(commands, replies)
+                    if name == "PEXPIRETIME"}
+    return touched
 
 
 def differences(clients):
@@ -114,14 +120,18 @@ def differences(clients):
             if len({state[each] for state in states}) > 1]
 
 
-def expect_outcomes(healed, apart):
-    """Checks that an erase has won, and that every other session has the value and expiry of some side."""
+def expect_outcomes(healed, apart, touched):
+    """Checks that an erase has won, and that every other session has the value and expiry of some side.
+
+    A touch merges with an increment, so it may hold although the save behind it has lost.
+    """
     for session, (value, expiry) in healed.items():
         values, expiries = zip(*(state[session] for state in apart))
         if "erase" in session.histories:
             expect(value is None, f"the erased {session.key} is back with {value}")
         else:
-            expect(value in values and expiry in expiries,
+            is_merged = "increment" in session.histories and (session.key, expiry) in touched
+            expect(value in values and (expiry in expiries or is_merged),
                    f"{session.key} has {value, expiry}, but the sides had {values} and {expiries}")
 
 
@@ -133,7 +143,7 @@ def partition_and_heal(world, release, breaks_links):
             send(client, [["SET", each.key, 1, "EX", 1000] for each in SESSIONS[number::len(clients)]])
         exchange_writes(clients, "logged in")
         with network.cut_off(2):
-            change_sessions(clients)
+            touched = change_sessions(clients)
             let_clocks_pass()  # The TTLs of a millisecond end.
             apart = [state_of(client) for client in clients[::2]]
             saved = Session(("save", "erase"), (0, 0), 1)
@@ -147,7 +157,7 @@ def partition_and_heal(world, release, breaks_links):
         exchange_writes(clients, "settled")
         differing = differences(clients)
         expect(not differing, f"the servers differ on {len(differing)} sessions, such as {differing[:3]}")
-        expect_outcomes(state_of(clients[0]), apart)
+        expect_outcomes(state_of(clients[0]), apart, touched)
         for server in everyone:
             counted = [name for name in FAILURES if server.metric(f"{name}_total")]
             expect(not counted, f"{server.program} counted {counted}")
