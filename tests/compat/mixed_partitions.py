@@ -20,12 +20,13 @@ FLAGS = ["--session-keys", "session:", "--kept-keys", "session:", "--reach", "re
          "--fetch-timeout", "30s", "--decide-alone", "false"]
 # What one side does to a session. The sides have different numbers, so their values and TTLs differ.
 SAVE, TOUCH = "SET {key} {number} EX {number}", "EXPIRE {key} {number}"
+READ_EXPIRY = "PEXPIRETIME {key}"
 HISTORIES = {
     "save": [SAVE],
     "saves": [SAVE] * 3,
     "touch": [TOUCH],
-    "touches": [TOUCH] * 9,
-    "touch+save": [TOUCH, "PEXPIRETIME {key}", SAVE],
+    "touches": [TOUCH, READ_EXPIRY] * 9,
+    "touch+save": [TOUCH, READ_EXPIRY, SAVE],
     "shorten": ["PEXPIRE {key} {number}00"],
     "expire": ["PEXPIRE {key} 1"],
     "increment": ["INCRBY {key} {number}"],
@@ -102,7 +103,7 @@ def state_of(client):
 
 
 def change_sessions(clients):
-    """Returns (key, expiry time) for each touch that a save has followed."""
+    """Returns (key, expiry time) for each touch that another write may follow."""
     touched = set()
     for is_first, side, writer in itertools.product((True, False), (0, 1), (0, 1)):
         due = [each for each in SESSIONS
@@ -123,7 +124,7 @@ def differences(clients):
 def expect_outcomes(healed, apart, touched):
     """Checks that an erase has won, and that every other session has the value and expiry of some side.
 
-    A touch merges with an increment, so it may hold although the save behind it has lost.
+    A touch merges with an increment, so it may hold although the writes behind it have lost.
     """
     for session, (value, expiry) in healed.items():
         values, expiries = zip(*(state[session] for state in apart))

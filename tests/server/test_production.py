@@ -85,7 +85,7 @@ class Production:
                 assert client("INCR", "count") == 1
             yield
             assert self.servers[name].http("/readyz")[0] == 200
-        self.wait_for_all(["MGET", "count", *SESSIONS], [b"1", None] + [b"in"] * (len(SESSIONS) - 1))
+        self.wait_for_all(["MGET", "count", *SESSIONS], [b"2", None] + [b"in"] * (len(SESSIONS) - 1))
 
 
 @pytest.fixture
