@@ -102,7 +102,7 @@ Explanation CallerStore::explain_slot(std::string_view key, WallMs wall) {
   explanation.arrived_after =
       known.cell ? known.block()->arrived_after().get() : known.stub->arrived_after.get();
   if (known.cell) explanation.stale_for = known.block()->expires() - known.block()->fresh_until();
-  if (explanation.meta.deleted) {
+  if (explanation.meta.deleted || (known.cell && known.block()->is_hidden_hash())) {
     explanation.state = Explanation::State::erased;
   } else if (explanation.meta.version() <= locked.shard.cleared()) {
     explanation.state = Explanation::State::cleared;
@@ -118,8 +118,6 @@ Explanation CallerStore::explain_slot(std::string_view key, WallMs wall) {
     explanation.absence = Absence::doubtful;
   } else if (known.block()->key() != key) {
     explanation.state = Explanation::State::other_key;
-  } else if (known.block()->is_hidden_hash()) {
-    explanation.state = Explanation::State::erased;
   } else {
     explanation.state =
         known.block()->is_absent() ? Explanation::State::known_absent : Explanation::State::served;
