@@ -4,7 +4,7 @@
 //
 //   1 byte        bits 0 to 3: number of tags; bit 4: has a refresh time; bit 5: has a logical expiry;
 //                 bit 6: the entry records that the source has no value; bit 7: the value is a hash.
-//                 Both bits mark a hash without fields, which is hidden and stays for its lineage.
+//                 Both bits mark an *emptied* hash: a tombstone with the lineage that knows the removed fields.
 //   4 bytes       the refresh time, if any
 //   4 bytes       the logical expiry, if any
 //   5 bytes each  the tags, in ascending order
@@ -30,7 +30,7 @@ struct EntryOptions {
   Tags tags = {};
   std::optional<Ms> refresh_after = {};  ///< The entry should be loaded again at this age.
   Ms stale_for{};                        ///< The entry is kept for this long after its TTL.
-  bool is_absent = false;                ///< Reads miss the entry. Its value must be empty.
+  bool is_absent = false;                ///< The source has no value. The entry's value must be empty.
   bool is_hash = false;  ///< The value is one of the server's hashes, which reads of bytes miss.
 
   [[nodiscard]] bool empty() const {
@@ -56,6 +56,7 @@ class Attributes {
 
   [[nodiscard]] std::string_view bytes() const { return bytes_; }
   [[nodiscard]] bool is_absent() const { return (head() & absent_bit) != 0; }
+  [[nodiscard]] bool is_emptied_hash() const { return is_absent() && is_hash(); }
   [[nodiscard]] bool is_hash() const { return (head() & hash_bit) != 0; }
   [[nodiscard]] std::optional<Ms> refresh_after() const { return time_if(refresh_bit, 1); }
   [[nodiscard]] std::optional<Ms> fresh_for() const {

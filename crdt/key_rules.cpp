@@ -108,7 +108,7 @@ Amendment plan_session_set(const EntryPlan& wish, const KeyPast& past, bool is_r
   // A clear ends only the sessions that existed, or it would block every login. A tombstone with an odd
   // version is no logout, but a save of an empty session, or a load that found nothing.
   const bool is_group_erased = past.held && past.group_erased >= held.as_of;
-  if (is_group_erased || (held.deleted && held.as_of.raw % 2 == 0)) {
+  if (is_group_erased || is_outright_erase(held)) {
     const Hlc erase = std::max(held.as_of, past.group_erased);
     // Requests may have read the session until a late erase arrived.
     const WallMs came_by = std::min(past.late_news_at, is_group_erased ? WallMs::max() : past.came_by);

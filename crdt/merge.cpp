@@ -21,10 +21,9 @@ bool is_doubtful(const HeldRecord& held, const Incoming& incoming, const MergeFa
 
 /// Returns whether a stub has overtaken its value. The early lane of a late stream sends stubs, and so does a
 /// full node that repairs a peer, while the writer's stream still carries the values. A stub whose value was
-/// evicted does not wait for it.
+/// evicted does not wait for it. A tombstone may have overtaken the lineage of an emptied hash.
 bool awaits_value(const HeldRecord& held) {
-  return !held.record.has_value && !held.record.meta.deleted &&
-         (held.absence == Absence::never_came || held.absence == Absence::doubtful);
+  return !held.record.has_value && (held.absence == Absence::never_came || held.absence == Absence::doubtful);
 }
 
 /// Considers everything but tag erases.

@@ -43,6 +43,11 @@ struct Meta {
 
 /// A tag erase is replicated as an erase of a hash that is reserved for the tag.
 [[nodiscard]] inline bool is_tag_erase(const Meta& meta) { return meta.deleted && is_tag_hash(meta.hash); }
+/// A tombstone with an odd version is no erase. It is an emptied hash, the save of an empty session, or a load that found
+/// nothing.
+[[nodiscard]] inline bool is_outright_erase(const Meta& meta) {
+  return meta.deleted && meta.as_of.raw % 2 == 0;
+}
 
 /// Identifies one part of a resync. Numbers are never reused within a store, because a later resync may have
 /// to confirm the same entries again.

@@ -117,6 +117,11 @@ std::optional<Successor> successor_after(Hlc ended, const Incoming& winner, cons
 
 }  // namespace
 
+bool have_same_birth(std::string_view a, std::string_view b) {
+  const std::optional<LineageHead> ours = LineageReader{a}.head(), theirs = LineageReader{b}.head();
+  return ours && theirs && ours->born == theirs->born;
+}
+
 bool are_joinable(const LineageHead& a, const LineageHead& b, bool is_hash) {
   if (a.born < earliest_kin(b) || b.born < earliest_kin(a)) return false;
   if (a.spelling != Spelling::none && b.spelling != Spelling::none) return a.spelling == b.spelling;
@@ -148,8 +153,7 @@ std::optional<Successor> successor_of(const Incoming& winner, const Incoming& lo
                                       const PlainRecordRules& rules) {
   const std::optional<LineageHead> ours = LineageReader{winner.lineage}.head();
   if (!ours) return std::nullopt;
-  // A tombstone with an odd version is no erase, but a save of an empty session, or a load that found nothing.
-  const Hlc erased = loser.meta.deleted && loser.meta.as_of.raw % 2 == 0 ? loser.meta.as_of : Hlc{};
+  const Hlc erased = is_outright_erase(loser.meta) ? loser.meta.as_of : Hlc{};
   if (std::max(erased, group_erased) >= ours->born) return Successor{Successor::Kind::erase};
   if (!loser.has_value) return erased.is_zero() ? std::nullopt : successor_after(erased, winner, *ours);
 

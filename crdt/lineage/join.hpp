@@ -14,6 +14,9 @@
 
 namespace geolru::crdt {
 
+/// Returns whether two encoded lineages descend from one creation.
+[[nodiscard]] bool have_same_birth(std::string_view a, std::string_view b);
+
 /// Returns whether two lineages describe the same life of a key. Two created numbers without an addition stay apart,
 /// because they may be locks, and the release of one would end the other.
 [[nodiscard]] bool are_joinable(const LineageHead& a, const LineageHead& b, bool is_hash);

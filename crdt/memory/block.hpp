@@ -122,8 +122,6 @@ class Block {
   /// Whether reads miss the entry, because the source has no value for the key, or because it is a hash without fields.
   [[nodiscard]] bool is_absent() const { return attributes().is_absent(); }
   [[nodiscard]] bool is_hash() const { return attributes().is_hash(); }
-  /// Returns whether this is a hash without fields, which only remembers their removal.
-  [[nodiscard]] bool is_hidden_hash() const { return is_absent() && is_hash(); }
   /// Returns the logical expiry. From then until `expires()`, the entry is stale.
   [[nodiscard]] WallMs fresh_until() const {
     const std::optional<Ms> fresh_for = attributes().fresh_for();

@@ -23,7 +23,7 @@ namespace geolru::crdt {
 }
 
 [[gnu::noinline]] void UnsentValues::add_unmerged(Place place, const Block& block) noexcept {
-  has_had_unmerged_ = true;
+  has_had_unmerged_.store(true, std::memory_order_relaxed);
   add(place, order_of_unmerged(block.stamp()), block);
   if (find(place) == nullptr) ++unmerged_dropped_;
 }

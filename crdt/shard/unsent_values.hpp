@@ -5,7 +5,8 @@
 // link that reaches such a stub sends the value from here.
 //
 // A value with a lineage is *unmerged* until all peers have acknowledged it, and stays that long. Its stub alone would
-// replace a peer's concurrent value without a join. A full reserve drops these values first.
+// replace a peer's concurrent value without a join. The same holds for the lineage of an emptied hash, whose stub is
+// a tombstone. A full reserve drops these values first.
 #pragma once
 
 #include <atomic>
@@ -80,8 +81,9 @@ class UnsentValues {
   [[nodiscard]] std::size_t block_bytes() const { return block_bytes_; }
   /// May be called without the lock.
   [[nodiscard]] bool awaits_links() const { return awaits_links_.load(std::memory_order_relaxed); }
+  /// May be called without the lock.
+  [[nodiscard]] bool has_had_unmerged() const { return has_had_unmerged_.load(std::memory_order_relaxed); }
   [[nodiscard]] bool empty() const { return values_.empty(); }
-  [[nodiscard]] bool has_had_unmerged() const { return has_had_unmerged_; }
   /// Returns the number of unmerged values for which the reserve had no room.
   [[nodiscard]] std::uint64_t unmerged_dropped() const { return unmerged_dropped_; }
 
@@ -110,8 +112,7 @@ class UnsentValues {
   std::unordered_map<Place, Values::iterator> by_place_;
   std::size_t block_bytes_ = 0;
   std::uint64_t unmerged_dropped_ = 0;
-  bool has_had_unmerged_ = false;
-  std::atomic<bool> awaits_links_{false};
+  std::atomic<bool> has_had_unmerged_{false}, awaits_links_{false};
 };
 
 }  // namespace geolru::crdt

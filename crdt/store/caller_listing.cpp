@@ -102,7 +102,7 @@ Explanation CallerStore::explain_slot(std::string_view key, WallMs wall) {
   explanation.arrived_after =
       known.cell ? known.block()->arrived_after().get() : known.stub->arrived_after.get();
   if (known.cell) explanation.stale_for = known.block()->expires() - known.block()->fresh_until();
-  if (explanation.meta.deleted || (known.cell && known.block()->is_hidden_hash())) {
+  if (explanation.meta.deleted) {
     explanation.state = Explanation::State::erased;
   } else if (explanation.meta.version() <= locked.shard.cleared()) {
     explanation.state = Explanation::State::cleared;

@@ -26,11 +26,17 @@ std::optional<EntryOptions> options_of_successor(const Successor& successor, con
 }  // namespace
 
 /// Returns the held record, with its value only if that can be trusted. The value may come from the reserve.
+///
+/// A restored value is withheld, because it may have been erased meanwhile. A peer's live value that descends from the
+/// same creation rules that out.
 Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, const Known& known,
-                                     WallMs now) const {
+                                     const Incoming& came, WallMs now) const {
   const Meta meta = shard.meta_of(key, known);
-  const bool may_be_dropped = gc_floor_.is_pending_for(meta.as_of);
-  return as_incoming(meta, may_be_dropped ? nullptr : shard.value_to_send(meta, known.block(), now));
+  const Block* const value = shard.value_of(key.place, known);
+  const bool is_trusted = value != nullptr && shard.is_valid(meta, value, now) &&
+                          !gc_floor_.is_pending_for(meta.as_of) &&
+                          (!shard.withholds(meta.as_of) || have_same_birth(value->lineage(), came.lineage));
+  return as_incoming(meta, is_trusted ? value : nullptr);
 }
 
 /// Called when `in` meets the held record. Writes their successor, unless the winner needs none.
@@ -38,8 +44,8 @@ Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, c
                                                                               const Meeting& meeting,
                                                                               Applied& applied) {
   const auto& [key, known, held_record, in, facts, wins, provenance, wall] = meeting;
-  const Incoming held = known ? trusted_record(shard, key, known, facts.now) : Incoming{};
   const Incoming came = is_servable(held_record, in, facts) ? in : Incoming{.meta = in.meta};
+  const Incoming held = known ? trusted_record(shard, key, known, came, facts.now) : Incoming{};
   const Incoming &winner = wins ? came : held, &loser = wins ? held : came;
   if (winner.lineage.empty() || (loser.has_value && loser.key != winner.key)) return std::nullopt;
   const Hlc group_erased =
@@ -47,7 +53,8 @@ Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, c
   const std::optional<Successor> successor = successor_of(winner, loser, group_erased, plain_record_rules());
   if (!successor) return std::nullopt;
 
-  Meta meta{.hash = key.hash, .as_of = load_time_after(winner.meta.as_of)};
+  // A withheld successor would travel as a stub, and replace the values that it has joined.
+  Meta meta{.hash = key.hash, .as_of = load_time_after(std::max(winner.meta.as_of, shard.withheld_up_to()))};
   BlockRef block;
   if (successor->kind == Successor::Kind::erase) {
     meta = {.hash = key.hash,
@@ -64,6 +71,7 @@ Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, c
                                           {cap(), options_.max_drift, self(), wall, facts.now})
                                .plan;
     meta.ttl_ms = encode_ttl(meta.as_of.ms(), plan.ttl());
+    meta.deleted = options->is_absent;
     block = BlockRef{Block::make(*arena_, winner.key, value, true, plan.attributes(), lineage)};
   }
   clock_.lift(meta.as_of);

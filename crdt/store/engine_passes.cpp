@@ -99,10 +99,8 @@ bool EngineStore::has_unsent_values() const {
          std::ranges::any_of(shards_, [](const auto& shard) { return shard->unsent().awaits_links(); });
 }
 
-bool EngineStore::has_evicted_unmerged() {
-  bool has_evicted_any = false;
-  each_shard([&](Shard& shard) { has_evicted_any = has_evicted_any || shard.unsent().has_had_unmerged(); });
-  return has_evicted_any;
+bool EngineStore::has_had_unmerged() const {
+  return std::ranges::any_of(shards_, [](const auto& shard) { return shard->unsent().has_had_unmerged(); });
 }
 
 bool EngineStore::resume(AuditSums& sums, std::size_t slots) {
@@ -130,6 +128,7 @@ bool EngineStore::list_to_save(ScanPoint& at, WallMs wall, std::vector<SavedSlot
   return scan_some(at, limits::slots_per_hold_max, [&](Shard& shard, const std::vector<Slot>& some) {
     for (const Slot& slot : some) {
       SavedSlot& saved = out.emplace_back(SavedSlot{.meta = slot.meta});
+      if (slot.meta.deleted) saved.block = BlockRef::share(shard.unsent().find(slot.place));
       if (!slot.cell || !shard.is_valid(*slot.cell.block(), now)) continue;
       saved.block = BlockRef::share(slot.cell.block());
       const Use use = saved.block->use();

@@ -21,7 +21,9 @@ BlockRef block_of(Arena& arena, const Incoming& in, bool is_backdated) {
 /// Returns the record that `merge` takes for the result of `Shard::find`.
 HeldRecord held_record(const Shard& shard, const LookupKey& key, const Known& known) {
   if (!known) return {};
-  return {as_incoming(shard.meta_of(key, known), known.block()), known.absence()};
+  const Meta meta = shard.meta_of(key, known);
+  return {as_incoming(meta, meta.deleted ? shard.value_of(key.place, known) : known.block()),
+          known.absence()};
 }
 
 /// In a resync, confirms the key's entry if the peer holds the value of the same version.
@@ -238,15 +240,13 @@ void EngineStore::forward(KeyHash key_hash) {
 std::optional<Outgoing> EngineStore::show(KeyHash key_hash) {
   const LockedKey locked{*this, lookup_key(key_hash)};
   if (!locked.known) return std::nullopt;
-  const Block* block = locked.known.block();
-  if (block == nullptr) block = locked.shard.unsent().find(locked.key.place);
-  return Outgoing{locked.meta(), BlockRef::share(block)};
+  return Outgoing{locked.meta(), BlockRef::share(locked.shard.value_of(locked.key.place, locked.known))};
 }
 
 std::optional<Outgoing> EngineStore::give(KeyHash key_hash, WallMs wall, bool is_for_follower) {
   const LockedKey locked{*this, lookup_key(key_hash)};
   if (!locked.known.cell) locked.shard.evictor().aging().note_miss(locked.key.place);
-  if (!locked.known) return std::nullopt;
+  if (!locked.known || locked.meta().deleted) return std::nullopt;
   const Block* block = locked.shard.value_to_send(locked.meta(), locked.known.block(), clock_.now(wall));
   if (block == nullptr) return std::nullopt;
   locked.shard.evictor().note_given(*block, key_hash, is_for_follower);

@@ -11,7 +11,7 @@ struct StoreCore::Sighting {
   std::optional<Meta> meta;
   BlockRef entry;                              // Null unless a read would hit it.
   bool is_elsewhere = false;                   // There is no entry here, but another node may have one.
-  BlockRef emptied = {};                       // The hidden entry of a hash without fields.
+  BlockRef emptied = {};                       // The lineage of an emptied hash, while it is unmerged.
   std::optional<KeyPast> past = std::nullopt;  // Set if the key's rule applies to the operation.
   TagErases tag_erases = {};                   // Of the operation's tags.
   bool takes_lineage = false;                  // The operation may write a lineage.

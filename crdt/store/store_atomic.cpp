@@ -58,7 +58,7 @@ StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const B
   // is, if any GC horizon is above zero.
   if (!known) return {.meta = {}, .entry = {}, .is_elsewhere = gc_floor_.covers(Hlc{1})};
   const Meta meta = shard.meta_of(key, known);
-  const Block* value = known.block();
+  const Block* value = meta.deleted ? shard.value_of(key.place, known) : known.block();
   if (shard.may_revive(known, now)) {
     const bool is_copy = copy != nullptr && copy->has_key(key.key) && copy->as_of() == meta.as_of &&
                          copy->stamp() == meta.stamp.hlc;
@@ -66,8 +66,8 @@ StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const B
     value = copy;
   }
   if (!shard.serves(meta, value, now) || !value->has_key(key.key)) return {meta, {}};
-  if (Shard::has_fresh_value(*value, now)) return {meta, BlockRef::share(value)};
-  return {meta, {}, false, BlockRef::share(value->is_hidden_hash() ? value : nullptr)};
+  if (meta.deleted) return {meta, {}, false, BlockRef::share(value)};
+  return {meta, BlockRef::share(Shard::has_fresh_value(*value, now) ? value : nullptr)};
 }
 
 /// The shard must be locked.
@@ -117,9 +117,9 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
     Sighting seen = sight(shard, key, how.copy, now);
     seen.tag_erases = erases;
     if (!seen.meta && how.holds_all_live_keys && !has_lacked_space()) seen.is_elsewhere = false;
-    if (how.copy != nullptr && (seen.entry.get() == how.copy || seen.emptied.get() == how.copy) &&
+    if (how.copy != nullptr && seen.entry.get() == how.copy &&
         is_tag_erased(how.copy->attributes(), how.copy->as_of(), of_copy))
-      seen.entry = seen.emptied = {};
+      seen.entry = {};
     seen.takes_lineage = takes_lineage;
     if (takes_lineage && !seen.entry) seen.ended = last_end_of(shard, key, seen, operation);
     const bool is_set = operation.action == Action::set || (operation.action == Action::amend && !seen.entry);
@@ -193,8 +193,8 @@ Amendment StoreCore::plan_by_rule(const EntryPlan& wish, const KeyPast& past, co
   return planned;
 }
 
-/// The erase of a hash's last field leaves a hidden hash instead of a tombstone, unless a node of release 0.9 would have
-/// to read that.
+/// The erase of a hash's last field leaves an emptied hash, which spares concurrent fields. Beside a node of release 0.9, it
+/// is an ordinary erase.
 Amendment StoreCore::plan_record(const Operation& operation, const Execution& how, const Sighting& seen,
                                  WallMs wall) {
   const bool is_erase = operation.action == Action::erase;
@@ -227,19 +227,18 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
       return Decision{.outcome = Outcome::kept, .entry = seen.entry, .meta = seen.meta};
   }
 
-  const bool deletes =
-      (operation.action == Action::erase && !Attributes{planned.plan.attributes()}.is_hash()) ||
-      planned.is_dropped;
+  const bool deletes = operation.action == Action::erase || planned.is_dropped;
+  const bool has_value = !deletes || Attributes{planned.plan.attributes()}.is_emptied_hash();
   const bool is_ordinary = !planned.as_of;
-  Incoming record{.has_value = !deletes, .key = key.key, .attributes = planned.plan.attributes()};
+  Incoming record{.has_value = has_value, .key = key.key, .attributes = planned.plan.attributes()};
   if (operation.action != Action::erase)
     record.value = operation.action == Action::expire ? seen.entry->value() : sum ? *sum : operation.value;
-  const std::string lineage = !deletes && seen.takes_lineage
+  const std::string lineage = has_value && seen.takes_lineage
                                   ? plan_lineage(operation, seen, record.value, planned, wall)
                                   : std::string{};
   record.lineage = lineage;
   BlockRef block;
-  if (!deletes) block = make_block(key, record.value, planned.as_of.has_value(), record.attributes, lineage);
+  if (has_value) block = make_block(key, record.value, planned.as_of.has_value(), record.attributes, lineage);
   Decision decision{.outcome = Outcome::written, .taken = deletes ? seen.entry : BlockRef{}};
   // The result has the value even if the store has no room for it.
   if (!deletes && !block) decision.entry = copy_entry(record);
@@ -279,7 +278,7 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
     const Stored stored = put_own(shard, meta, key, std::move(block), Provenance::written, written);
     if (decision.entry) decision.entry.get()->set_write(meta.as_of, stamp.hlc, meta.ttl_ms, 0);
     if (stored.block != nullptr) {
-      if (operation.action != Action::erase) shard.evictor().note_read(*stored.block);
+      shard.evictor().note_read(*stored.block);
       decision.entry = BlockRef::share(stored.block);
     }
     if (planned.is_dropped) session_sets_dropped_.fetch_add(1, std::memory_order_relaxed);

@@ -23,7 +23,7 @@ std::optional<Outgoing> StoreCore::peek(KeyHash key_hash) {
 }
 
 bool StoreCore::serves(const Outgoing& held, WallMs wall) {
-  if (!held.block) return false;
+  if (!held.block || held.meta.deleted) return false;
   const Attributes attributes = held.block->attributes();
   const TagErases erases = tag_erases_of(attributes, held.meta.as_of);
   Shard& shard = shard_for(held.meta.hash);

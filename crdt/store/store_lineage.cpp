@@ -52,15 +52,19 @@ bool is_addition(const Operation& creation) {
 
 }  // namespace
 
-/// Returns the last time at which a key without an entry is known to have ended. For an addition, an eviction ends
-/// nothing once all members have the evicted record, because none of them holds anything older then. Any other creation
-/// may refill the key from a database, and must replace the evicted value. The shard must be locked.
+/// Returns the last time at which a key without an entry is known to have ended. The shard must be locked.
+///
+/// Once all members have a record, none of them holds anything older. An emptied hash then ends nothing. Nor does an
+/// eviction, if the creation is an addition. Any other creation may refill the key from a database, and must replace the
+/// evicted value.
 Hlc StoreCore::last_end_of(Shard& shard, const LookupKey& key, const Sighting& seen,
                            const Operation& creation) const {
-  const bool is_evicted = seen.meta && seen.is_elsewhere && is_addition(creation) &&
-                          shard.find(key).absence() != Absence::doubtful &&
-                          shard.stubs().is_acknowledged(seen.meta->stamp, false);
-  const Hlc own_end = is_evicted ? Hlc{} : seen.meta ? seen.meta->as_of : gc_floor_.highest();
+  Hlc own_end = seen.meta ? seen.meta->as_of : gc_floor_.highest();
+  if (seen.meta && shard.stubs().is_acknowledged(seen.meta->stamp, false)) {
+    const bool is_evicted = seen.is_elsewhere && shard.find(key).absence() != Absence::doubtful;
+    if (seen.meta->deleted ? !is_outright_erase(*seen.meta) : is_evicted && is_addition(creation))
+      own_end = {};
+  }
   return std::max({own_end, shard.cleared().as_of, erased_tags_.erased_at(creation.entry.tags),
                    seen.tag_erases.latest, seen.tag_erases.unknown_up_to});
 }
@@ -89,7 +93,7 @@ std::string StoreCore::plan_lineage(const Operation& operation, const Sighting& 
     change->gives_ttl = !operation.keeps_expiry;
     return changed_lineage(lineage, entry->value(), *change);
   }
-  // A hash that gets a field again goes on from its hidden entry, which knows the removed fields.
+  // A hash that gets a field again goes on from its emptied lineage, which knows the removed fields.
   if (seen.emptied && change->is_hash && !was_born_by(seen.emptied->lineage(), tags_erased)) {
     change->gives_ttl = true;
     return changed_lineage(seen.emptied->lineage(), {}, *change);

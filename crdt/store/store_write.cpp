@@ -97,7 +97,8 @@ StoreCore::Stored StoreCore::put_own(Shard& shard, const Meta& meta, const Looku
   const bool is_too_large = !meta.deleted && !block;
   shard.loads.record_came(meta.hash, meta.version());
   follower_rows_.record_came(meta);
-  const Known known = block && provenance == Provenance::written ? shard.find_entry(key) : shard.find(key);
+  const Known known =
+      block && !meta.deleted && provenance == Provenance::written ? shard.find_entry(key) : shard.find(key);
   const Block* const put = shard.put(meta, key, known, std::move(block),
                                      {.provenance = provenance,
                                       .at = meta.stamp.hlc.ms(),

@@ -182,7 +182,7 @@ SavedRecord take_record(FileBlockReader& in, const crdt::EngineStore& store, Hlc
   to.meta.as_of = (flags & flag::is_backdated) != 0 ? Hlc{in.take<std::uint64_t>()} : to.meta.stamp.hlc;
   to.meta.ttl_ms = in.take<std::uint32_t>();
   if (in.version() < 3) to.meta.ttl_ms = std::min(to.meta.ttl_ms, crdt::encode_ttl(crdt::exact_ttl_max));
-  in.require(flags <= flag::all && !(to.has_value && to.meta.deleted), "a record has unknown flags");
+  in.require(flags <= flag::all, "a record has unknown flags");
   in.require(to.meta.as_of <= to.meta.stamp.hlc && to.meta.stamp.hlc <= closed,
              "a record has impossible times");
   if (!to.has_value) {
@@ -200,6 +200,8 @@ SavedRecord take_record(FileBlockReader& in, const crdt::EngineStore& store, Hlc
   to.attributes = in.take_bytes(attributes_size);
   in.require(to.attributes.empty() || crdt::are_valid_attributes(to.attributes, value_size),
              "a record has invalid attributes");
+  in.require(to.meta.deleted == crdt::Attributes{to.attributes}.is_emptied_hash(),
+             "a record has unknown flags");
   if ((flags & flag::has_lineage) != 0) {
     to.lineage = in.take_bytes(in.take<std::uint32_t>());
     in.require(crdt::is_valid_lineage(to.lineage, to.value, crdt::Attributes{to.attributes}.is_hash()),

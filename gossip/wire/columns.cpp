@@ -11,8 +11,7 @@ namespace geolru::gossip {
 namespace {
 
 std::uint8_t flags(const crdt::Outgoing& record) {
-  if (record.meta.deleted) return flag_deleted;
-  if (!record.block) return record.is_held ? flag_held : 0;
+  if (!record.block) return record.meta.deleted ? flag_deleted : record.is_held ? flag_held : 0;
   if (crdt::is_large(*record.block)) return flag_large;
   return (record.block->has_attributes() ? flag_attributed : flag_value) |
          (record.block->has_lineage() ? flag_lineage : 0);

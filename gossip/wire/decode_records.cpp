@@ -123,6 +123,7 @@ void read_content(schema::Records::Reader from, const DecodeRules& rules, std::s
         require(!bytes.empty(), "invalid attributes");
         record.attributes = cut(crdt::Attributes::size_for(bytes.front()), crdt::Attributes::bytes_max);
         require(crdt::are_valid_attributes(record.attributes, record.value.size()), "invalid attributes");
+        record.meta.deleted = crdt::Attributes{record.attributes}.is_emptied_hash();
       }
       if ((flag & flag_lineage) != 0) {
         record.lineage = sized::take(bytes).value_or("");

@@ -43,7 +43,7 @@ TEST_CASE("attributes: only the canonical encoding is valid", "[attributes]") {
   CHECK(are_valid_attributes("\2aaaaabbbbb", 3));
   CHECK_FALSE(are_valid_attributes("\x40", 1));  // An absent key has no value.
   CHECK_FALSE(are_valid_attributes("\0"s, 3));   // No attribute is present.
-  CHECK(are_valid_attributes("\xc1xxxxx", 0));   // A hash without fields is hidden.
+  CHECK(are_valid_attributes("\xc1xxxxx", 0));   // An emptied hash.
   CHECK_FALSE(are_valid_attributes("\xc1xxxxx", 1));
   CHECK_FALSE(are_valid_attributes("\1aaaa", 3));        // Too short.
   CHECK_FALSE(are_valid_attributes("\1aaaaaa", 3));      // Too long.

@@ -24,7 +24,8 @@ std::string hash_of(std::initializer_list<std::string_view> names_and_contents) 
 
 /// A member with one key.
 struct Member {
-  explicit Member(std::uint64_t origin, StoreOptions options = {.capacity_bytes = 1 << 20})
+  explicit Member(std::uint64_t origin,
+                  StoreOptions options = {.capacity_bytes = 1 << 20, .reserve_bytes = 1 << 20})
       : store{options, Origin{origin}} {}
 
   void execute(Operation operation, std::int64_t now) {
@@ -157,8 +158,7 @@ TEST_CASE("lineage: the release of one region's lock does not end that of anothe
   CHECK(heal(a, b, 30) == "1");
 }
 
-TEST_CASE("lineage: the removal of the last field spares a new one, and hides the hash for a day",
-          "[lineage]") {
+TEST_CASE("lineage: the removal of the last field spares a new one, for up to a day", "[lineage]") {
   Member a{1}, b{2};
   a.write(hash_of({"ada", "1"}), 0);
   b.learn(a, 0);
@@ -228,22 +228,42 @@ TEST_CASE("lineage: an evicted counter stays in the reserve until all peers have
   }
 }
 
-TEST_CASE("lineage: hidden hashes displace no live entry", "[lineage]") {
-  StoreOptions options{.capacity_bytes = 1 << 20, .capacity_entries = 1000};
-  if (GENERATE(false, true)) options.key_rules.add("s:", KeyRule::none);
-  Store store{options, Origin{1}};
-  for (int i = 0; i < 100; ++i)
-    static_cast<void>(store.set("s:live" + std::to_string(i), "session", 1h, at(0)));
-  const std::string hash = hash_of({"field", "1"});
-  for (int i = 0; i < 5000; ++i) {
-    const std::string key = "s:" + std::to_string(i);
-    for (const Action action : {Action::amend, Action::erase}) {
-      const Operation operation{
-          .key = key, .action = action, .value = hash, .ttl = 1h, .entry = {.is_hash = true}};
-      REQUIRE(store.execute(operation, {.lacks_nothing = true}, at(10)).outcome == Outcome::written);
-    }
+TEST_CASE("lineage: an emptied hash takes no entry, and leaves the reserve once all peers have it",
+          "[lineage]") {
+  Member a{1}, b{2};
+  a.store.keep_unacknowledged(std::make_shared<Stamps>());
+  a.write(hash_of({"ada", "1"}), 0);
+  a.write("", 10);
+  CHECK(a.store.stats().live == 0);
+  CHECK(a.store.stats().reserve_bytes != 0);
+  CHECK_FALSE(a.store.wanted(a.store.hash("k"), at(10)));
+  SECTION("a peer that got its tombstone first still takes its lineage") {
+    b.take({.meta = a.record().meta}, 10);
   }
-  for (int i = 0; i < 100; ++i) CHECK(store.get("s:live" + std::to_string(i), at(20)));
+  SECTION("a peer gets both at once") {}
+  b.learn(a, 10);
+  a.store.keep_unacknowledged(std::make_shared<Stamps>(Stamps{{Origin{1}, hlc(20)}}));
+  CHECK(a.store.stats().reserve_bytes == 0);
+  CHECK(b.store.stats().reserve_bytes != 0);
+
+  a.write(hash_of({"bob", "2"}), 30);
+  b.write(hash_of({"eve", "3"}), 30);
+  b.learn(a, 40);
+  CHECK(b.value(40).size() == hash_of({"bob", "2", "eve", "3"}).size());
+}
+
+TEST_CASE("lineage: a withheld value joins only a live value of the same creation", "[lineage]") {
+  Member a{1}, b{2};
+  a.add(100, 0);
+  const bool is_same = GENERATE(true, false);
+  if (is_same) b.learn(a, 0);
+  const int unsent = GENERATE(1, 5);
+  a.add(1, 10, unsent);
+  b.add(10, 20, 3);
+  a.store.withhold_up_to(hlc(15));
+  REQUIRE(a.value(30) == "-");
+  a.learn(b, 30);
+  CHECK(a.value(30) == (is_same ? std::to_string(130 + unsent) : "30"));
 }
 
 TEST_CASE("lineage: local caches, rows, sets and large hashes have none", "[lineage]") {

@@ -176,10 +176,9 @@ void WriteRetention::update_acknowledged(Now now) {
   if (is_hurried && links_.established().empty() && !by_any_absent && !search_)
     return store_.keep_unacknowledged(nullptr);
   // A table takes origins × links steps to compute, so it is built only when memory for stubs runs short, or once
-  // the store evicts counters and hashes, which wait for acknowledgements too.
+  // the reserve has held unmerged values, which wait for acknowledgements too.
   const bool is_due = now.steady - acknowledged_at_ >= timing::store_update_interval;
-  if (pressure.level >= (is_due ? Level::high : Level::waiting) ||
-      (is_due && store_.has_evicted() && store_.has_evicted_unmerged())) {
+  if (pressure.level >= (is_due ? Level::high : Level::waiting) || (is_due && store_.has_had_unmerged())) {
     acknowledged_at_ = now.steady;
     // Peers that have acknowledged less than half of the period for which the store has all stubs are asked for
     // their watermarks now, so that they answer before the store has to drop stubs.
