@@ -66,7 +66,8 @@ class History {
  public:
   explicit History(Input& input) : input_{input} {
     for (Node& node : nodes_)
-      node.store = std::make_unique<Store>(StoreOptions{.capacity_bytes = 64 << 10}, Origin{++last_origin_});
+      node.store = std::make_unique<Store>(
+          StoreOptions{.capacity_bytes = 64 << 10, .reserve_bytes = 64 << 10}, Origin{++last_origin_});
   }
 
   void run() {
@@ -112,6 +113,9 @@ class History {
                  : static_cast<void>(wall_ += run_idle_max / 3);
   }
 
+  /// A counter's first TTL can move the hybrid clock a millisecond ahead.
+  WallMs time_at(std::size_t node) { return nodes_[node].store->clock().now(wall_); }
+
   BlockRef entry(std::size_t node, std::size_t key) {
     return nodes_[node].store->get_unused(keys[key], wall_);
   }
@@ -121,11 +125,11 @@ class History {
     if (operation.action != Operation::Action::expire) operation.ttl = no_expiry;
     operation.keeps_expiry = operation.action != Operation::Action::set;
     operation.entry.is_hash = key == 1 && call.kind != Call::Kind::end;
+    call.at = time_at(node);
     const Decision decision = nodes_[node].store->execute(operation, {.lacks_nothing = true}, wall_);
     if (decision.outcome != Outcome::written || call.kind == Call::Kind::none) return;
     log_ += std::format("{}: node {} makes a call of kind {} on {} {} {}\n", step_, node,
                         static_cast<int>(call.kind), keys[key], call.field, call.amount);
-    call.at = wall_;
     call.seen = nodes_[node].knows[key];
     calls_[step_] = std::move(call);
     nodes_[node].knows[key].set(step_);
@@ -151,7 +155,7 @@ class History {
   void touch(std::size_t node) {
     const Ms ttl = std::chrono::hours{1 + input_.below(4)};
     execute(node, 0, {.action = Operation::Action::expire, .ttl = ttl},
-            {.kind = Call::Kind::touch, .expires = wall_ + ttl});
+            {.kind = Call::Kind::touch, .expires = time_at(node) + ttl});
   }
 
   /// Writes one of few contents, so that a write often changes no byte.
