@@ -119,7 +119,7 @@ class Block {
   [[nodiscard]] std::string_view lineage() const {
     return has_lineage() ? sized::at(extras() + attributes().bytes().size()) : std::string_view{};
   }
-  /// Whether reads miss the entry, because the source has no value for the key, or because it is a hash without fields.
+  /// Whether the entry records that the source has no value for the key.
   [[nodiscard]] bool is_absent() const { return attributes().is_absent(); }
   [[nodiscard]] bool is_hash() const { return attributes().is_hash(); }
   /// Returns the logical expiry. From then until `expires()`, the entry is stale.

@@ -39,17 +39,16 @@ Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, c
   return as_incoming(meta, is_trusted ? value : nullptr);
 }
 
-/// Called when `in` meets the held record. Writes their successor, unless the winner needs none.
+/// Called when a peer's record meets the held record. Writes their successor, unless the winner needs none.
 [[gnu::noinline]] std::optional<StoreCore::Stored> EngineStore::put_successor(Shard& shard,
                                                                               const Meeting& meeting,
                                                                               Applied& applied) {
-  const auto& [key, known, held_record, in, facts, wins, provenance, wall] = meeting;
-  const Incoming came = is_servable(held_record, in, facts) ? in : Incoming{.meta = in.meta};
-  const Incoming held = known ? trusted_record(shard, key, known, came, facts.now) : Incoming{};
+  const auto& [key, known, came, wins, provenance, wall, now] = meeting;
+  const Incoming held = known ? trusted_record(shard, key, known, came, now) : Incoming{};
   const Incoming &winner = wins ? came : held, &loser = wins ? held : came;
   if (winner.lineage.empty() || (loser.has_value && loser.key != winner.key)) return std::nullopt;
   const Hlc group_erased =
-      std::max(facts.cleared.as_of, erased_tags_.erased_at(Attributes{winner.attributes}.tags()));
+      std::max(shard.cleared().as_of, erased_tags_.erased_at(Attributes{winner.attributes}.tags()));
   const std::optional<Successor> successor = successor_of(winner, loser, group_erased, plain_record_rules());
   if (!successor) return std::nullopt;
 
@@ -67,9 +66,9 @@ Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, c
     const std::optional<EntryOptions> options = options_of_successor(*successor, winner, loser);
     if (!options || !may_fit(winner.key.size(), value.size() + lineage.size() + Attributes::bytes_max))
       return std::nullopt;
-    const EntryPlan plan = plan_successor(meta.as_of, source.meta, *options,
-                                          {cap(), options_.max_drift, self(), wall, facts.now})
-                               .plan;
+    const EntryPlan plan =
+        plan_successor(meta.as_of, source.meta, *options, {cap(), options_.max_drift, self(), wall, now})
+            .plan;
     meta.ttl_ms = encode_ttl(meta.as_of.ms(), plan.ttl());
     meta.deleted = options->is_absent;
     block = BlockRef{Block::make(*arena_, winner.key, value, true, plan.attributes(), lineage)};

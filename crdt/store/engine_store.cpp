@@ -50,14 +50,15 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
     if (!rules.precedes_loads) void_loads(meta);  // By another node's clock, the write may be recent.
     return Applied::forgettable;
   }
-  if (in.has_value && hash(in.key) != meta.hash) return Applied::refused;
+  if (!rules.has_hashed_key && in.has_value && hash(in.key) != meta.hash) return Applied::refused;
   const LookupKey key = lookup_key(meta.hash, in.key);
   MergeFacts facts{.now = now, .unsafe_up_to = rules.unsafe_for(in, options_.key_rules)};
   if (in.has_value || in.large_bytes != 0) facts.no_space = why_no_space(key, bytes_of(in));
   // The value is copied before the lock is taken. The copy is seldom wasted.
   BlockRef block;
   if (may_keep_value(in, facts)) block = block_of(*arena_, in, meta.as_of != meta.stamp.hlc);
-  if (is_tag_erase(meta)) prepare_tag_erase(tag_of(meta.hash));
+  const bool erases_tag = is_tag_erase(meta);
+  if (erases_tag) prepare_tag_erase(tag_of(meta.hash));
   const Attributes attributes{in.attributes};
   const TagErases tag_erases = tag_erases_of(attributes, meta.as_of);
   Applied applied = Applied::unchanged;
@@ -75,8 +76,9 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
     const Meta& before = held.record.meta;
     const bool may_have_lineage =
         wins ? !in.lineage.empty() : !held.record.lineage.empty() || !shard.unsent().empty();
-    if (may_have_lineage && rules.may_repeat && before.stamp != meta.stamp) {
-      const Meeting meeting{key, known, held, in, facts, wins, rules.provenance, wall};
+    if (may_have_lineage && rules.may_repeat && before.stamp != meta.stamp) [[unlikely]] {
+      const Incoming came = is_servable(held, in, facts) ? in : Incoming{.meta = meta};
+      const Meeting meeting{key, known, came, wins, rules.provenance, wall, now};
       if (const std::optional<Stored> successor = put_successor(shard, meeting, applied)) return successor;
     }
     if (wins && before.as_of != before.stamp.hlc && rules.may_repeat) {
@@ -90,7 +92,7 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
     if (meta.stamp.origin != own && (rules.forwards || (wins && before.stamp.origin == own)))
       shard.displaced().add(key.place, rules.forwards ? Hlc::at(now) : before.stamp.hlc);
     // An erase that loses against a later one still voids loads. Only a repetition of the held one does not.
-    if (is_tag_erase(meta) && (wins || before.version() != meta.version())) note_tag_erase(meta);
+    if (erases_tag && (wins || before.version() != meta.version())) note_tag_erase(meta);
     if (rules.confirms != Confirming{}) shard.prepare_confirming();
     const Streams streams = rules.streams();
     Stored stored;

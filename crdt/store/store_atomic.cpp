@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "crdt/base/flatten.hpp"
 #include "crdt/base/mix.hpp"
 #include "crdt/store/operation.hpp"
 #include "crdt/store/sighting.hpp"
@@ -99,7 +100,7 @@ KeyPast StoreCore::past_of(Shard& shard, const LookupKey& key, KeyRule rule, con
   return past;
 }
 
-Decision StoreCore::execute(const Operation& operation, const Execution& how, WallMs wall) {
+GEOLRU_FLATTEN Decision StoreCore::execute(const Operation& operation, const Execution& how, WallMs wall) {
   const LookupKey key = lookup_key(hash(operation.key), operation.key);
   KeyRule rule = options_.key_rules.of(operation.key);
   // An add saves no session that a request has read. It often takes the session's lock, and must not be dropped.
@@ -182,8 +183,8 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
   return planned;
 }
 
-Amendment StoreCore::plan_by_rule(const EntryPlan& wish, const KeyPast& past, const Execution& how,
-                                  TtlCap cap, WallMs wall) {
+[[gnu::noinline]] Amendment StoreCore::plan_by_rule(const EntryPlan& wish, const KeyPast& past,
+                                                    const Execution& how, TtlCap cap, WallMs wall) {
   const WallMs now = how.made_at ? how.made_at->ms() : clock_.now(wall);
   const AmendmentRules rules{cap, options_.max_drift, self(), wall, now};
   Amendment planned = past.rule == KeyRule::database

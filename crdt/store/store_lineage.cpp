@@ -57,8 +57,8 @@ bool is_addition(const Operation& creation) {
 /// Once all members have a record, none of them holds anything older. An emptied hash then ends nothing. Nor does an
 /// eviction, if the creation is an addition. Any other creation may refill the key from a database, and must replace the
 /// evicted value.
-Hlc StoreCore::last_end_of(Shard& shard, const LookupKey& key, const Sighting& seen,
-                           const Operation& creation) const {
+[[gnu::noinline]] Hlc StoreCore::last_end_of(Shard& shard, const LookupKey& key, const Sighting& seen,
+                                             const Operation& creation) const {
   Hlc own_end = seen.meta ? seen.meta->as_of : gc_floor_.highest();
   if (seen.meta && shard.stubs().is_acknowledged(seen.meta->stamp, false)) {
     const bool is_evicted = seen.is_elsewhere && shard.find(key).absence() != Absence::doubtful;
@@ -71,8 +71,9 @@ Hlc StoreCore::last_end_of(Shard& shard, const LookupKey& key, const Sighting& s
 
 /// Returns the lineage of the planned record, or nothing. A new lineage must name its record's version, so this sets
 /// `planned.as_of` for a creation.
-std::string StoreCore::plan_lineage(const Operation& operation, const Sighting& seen, std::string_view value,
-                                    Amendment& planned, WallMs wall) {
+[[gnu::noinline]] std::string StoreCore::plan_lineage(const Operation& operation, const Sighting& seen,
+                                                      std::string_view value, Amendment& planned,
+                                                      WallMs wall) {
   const Attributes attributes{planned.plan.attributes()};
   std::optional<LineageChange> change =
       mergeable_change(operation, seen.entry.get(), value, attributes.is_hash());

@@ -60,8 +60,9 @@ struct ApplyRules {
   bool is_missed = false;       ///< A local reader waits for the value, so it may evict any entry.
   bool forwards = false;        ///< Like `relay`, but for all links, as if this node had written the key.
   bool precedes_loads = false;  ///< The key's loader has yet to begin, so the record voids no load.
-  bool may_repeat =
-      false;  ///< This node is a member, and may write; see `Applied::outbid` and `Applied::joined`.
+  /// This node is a member, and may write; see `Applied::outbid` and `Applied::joined`.
+  bool may_repeat = false;
+  bool has_hashed_key = false;  ///< The caller has computed the record's hash from its key, so the two match.
 
   /// Returns the version up to which the record's value is unsafe under these `lists`.
   [[nodiscard]] Hlc unsafe_for(const Incoming& record, const KeyRules& lists) const {

@@ -23,7 +23,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "came(meta);\n    if (is_outdated(rules)) return refuse(applied, Applied::outdated);\n",
      "came(meta);\n"),
     ("apply: a value whose key hashes otherwise is refused", "crdt/store/engine_store.cpp",
-     "  if (in.has_value && hash(in.key) != meta.hash) return Applied::refused;\n", ""),
+     "in.has_value && hash(in.key) != meta.hash) return", "false) return"),
     ("fetch: a value whose key hashes otherwise is not taken", "crdt/store/engine_store.cpp",
      "  if (!in.has_value || hash(in.key) != in.meta.hash) return", "  if (!in.has_value) return"),
     ("resync: the other's GC horizons count at once", "gossip/replication/replica.cpp",
