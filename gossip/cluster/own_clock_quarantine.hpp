@@ -32,6 +32,9 @@ class OwnClockQuarantine : Component {
   [[nodiscard]] bool only_leads() const { return leads_ && !is_off_; }
   /// Returns the number of peers whose clock offset certainly exceeded `max_drift` in the last round.
   [[nodiscard]] std::size_t clocks_apart() const { return clocks_apart_; }
+  /// Returns true while this node must keep its idle links too, and measure their clocks. A minority whose nodes are
+  /// neighbours would otherwise never see that it is outvoted.
+  [[nodiscard]] bool needs_all_clocks() const { return is_wrong() || clocks_apart_ != 0; }
   /// Returns the median offset of the peers' clocks, as measured by the last on_tick().
   [[nodiscard]] const PeerMedian& peers() const { return peers_; }
   [[nodiscard]] PeerMedian peers(Now now) const { return peer_median(measure(now).offsets); }

@@ -83,7 +83,7 @@ void LinkManager::drop_if_unneeded(Now now, Link& link) {
       link.streams.out() != Link::Out::idle || replication_.sender.pushes().awaits_answer(link) ||
       replication_.catch_up_client.is_receiving(link) || replication_.transfers.is_busy(now, link) ||
       replication_.catch_up_client.resync().runs_with(link) || link.progress.is_quarantined() ||
-      cluster_.clock_skew.is_wrong();
+      cluster_.clock_skew.needs_all_clocks();
   if (is_needed) link.activity.on_needed(now.steady);
   if (now.steady - link.activity.needed_at() < timing::unneeded_max) return;
   outbox_.log(now, Severity::debug, Topic::disconnected, link, "hang up on ", name_of(link),

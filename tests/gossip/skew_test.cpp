@@ -489,3 +489,18 @@ TEST_CASE("skew: the silence lasts while writes are stamped more than one drift 
   CHECK_FALSE(node.engine->gauges().clock_is_wrong);
   CHECK(wires.get(node, "k") == "v");
 }
+
+TEST_CASE("skew: a node that sees a clock apart keeps its idle links, so that their clocks can outvote it",
+          "[skew]") {
+  Wires wires;
+  Wires::Node& first = wires.add(in_region("eu"));
+  first.wall_offset = GENERATE(Ms{0}, Ms{1h});
+  std::vector<const Wires::Node*> nodes{&first};
+  for (const char* region : {"eu", "us", "eu", "us", "eu", "us"})
+    nodes.push_back(&wires.add(joining(nodes, in_region(region))));
+  wires.run(30s);
+  const auto is_linked = [&](const Wires::Node* node) {
+    return std::ranges::all_of(nodes, [&](auto* peer) { return peer == node || link_between(*node, *peer); });
+  };
+  CHECK(std::ranges::all_of(nodes, is_linked) == (first.wall_offset != 0ms));
+}
