@@ -150,17 +150,12 @@ Amendment plan_amendment(const Meta& held, const Attributes& attributes, const A
   return planned;
 }
 
-Amendment plan_emptied_hash(const Meta& held, const Attributes& attributes, const AmendmentRules& rules) {
-  const Hlc as_of = time_after(held, attributes, {.changes_value = true}, false, rules);
-  return plan_successor(as_of, held, {.tags = attributes.tags(), .is_absent = true, .is_hash = true}, rules);
-}
-
 Amendment plan_successor(Hlc as_of, const Meta& source, const EntryOptions& options,
                          const AmendmentRules& rules) {
   const bool has_ttl = !rules.cap.is_unlimited(source.lifetime());
   WallMs expires =
       as_of.ms() + (has_ttl ? rules.cap.limited(source.expires() - as_of.ms()) : source.lifetime());
-  if (options.is_absent) expires = std::min(expires, rules.now + rules.cap.standard());
+  if (options.is_absent) expires = as_of.ms() + rules.cap.cut(rules.now - as_of.ms() + rules.cap.standard());
   return ending_at(expires, as_of, source, options, rules.now);
 }
 

@@ -71,11 +71,8 @@ struct Amendment {
 [[nodiscard]] Amendment plan_amendment(const Meta& held, const Attributes& attributes,
                                        const AmendmentWish& wish, const AmendmentRules& rules);
 
-/// Plans the hidden entry that follows a hash which has lost its last field. It stays for at most the standard TTL.
-[[nodiscard]] Amendment plan_emptied_hash(const Meta& held, const Attributes& attributes,
-                                          const AmendmentRules& rules);
-
-/// Plans a record at `as_of` that ends when `source` does, and has these `options`.
+/// Plans a record at `as_of` that ends when `source` does, and has these `options`. An emptied hash lasts for the
+/// standard TTL instead.
 [[nodiscard]] Amendment plan_successor(Hlc as_of, const Meta& source, const EntryOptions& options,
                                        const AmendmentRules& rules);
 

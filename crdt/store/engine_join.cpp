@@ -51,9 +51,10 @@ Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, c
       std::max(shard.cleared().as_of, erased_tags_.erased_at(Attributes{winner.attributes}.tags()));
   const std::optional<Successor> successor = successor_of(winner, loser, group_erased, plain_record_rules());
   if (!successor) return std::nullopt;
+  // A withheld record travels as a stub, which is too high a price for a reminder.
+  if (successor->kind == Successor::Kind::reminder && shard.withholds(winner.meta.as_of)) return std::nullopt;
 
-  // A withheld successor would travel as a stub, and replace the values that it has joined.
-  Meta meta{.hash = key.hash, .as_of = load_time_after(std::max(winner.meta.as_of, shard.withheld_up_to()))};
+  Meta meta{.hash = key.hash, .as_of = load_time_after(winner.meta.as_of)};
   BlockRef block;
   if (successor->kind == Successor::Kind::erase) {
     meta = {.hash = key.hash,

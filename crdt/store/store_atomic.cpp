@@ -194,22 +194,22 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
   return planned;
 }
 
-/// The erase of a hash's last field leaves an emptied hash, which spares concurrent fields. Beside a node of release 0.9, it
-/// is an ordinary erase.
+/// The erase of a hash's last field leaves an emptied hash, which spares concurrent fields. Where no join is possible, it
+/// competes like any tombstone. Beside a node of release 0.9, it is a plain tombstone.
 Amendment StoreCore::plan_record(const Operation& operation, const Execution& how, const Sighting& seen,
                                  WallMs wall) {
-  const bool is_erase = operation.action == Action::erase;
-  if (is_erase && operation.entry.is_hash && seen.entry && seen.entry->is_hash() && seen.takes_lineage &&
-      !is_large(*seen.entry) && !has_old_members()) {
-    return plan_emptied_hash(*seen.meta, seen.entry->attributes(),
-                             {cap(operation.max_ttl), options_.max_drift, self(), wall, clock_.now(wall)});
-  }
   Amendment planned = plan_write(operation, seen, wall);
-  if (!seen.past) return planned;
-  planned = plan_by_rule(planned.plan, *seen.past, how, cap(operation.max_ttl), wall);
+  if (seen.past) planned = plan_by_rule(planned.plan, *seen.past, how, cap(operation.max_ttl), wall);
+  if (operation.action != Action::erase) return planned;
+  const bool empties_hash = operation.entry.is_hash && seen.entry && seen.entry->is_hash() &&
+                            seen.takes_lineage && !is_large(*seen.entry) && !planned.is_dropped &&
+                            !has_old_members();
   // Only a tombstone with an even version is a logout.
-  if (is_erase && !planned.as_of) planned.as_of = load_time_after(clock_.last());
-  return planned;
+  if (!planned.as_of && (seen.past || empties_hash)) planned.as_of = load_time_after(clock_.last());
+  if (!empties_hash) return planned;
+  const EntryOptions emptied{.tags = seen.entry->attributes().tags(), .is_absent = true, .is_hash = true};
+  return plan_successor(*planned.as_of, *seen.meta, emptied,
+                        {cap(operation.max_ttl), options_.max_drift, self(), wall, clock_.now(wall)});
 }
 
 /// Returns nullopt, and changes nothing, if the key has changed since it was seen.

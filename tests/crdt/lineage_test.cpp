@@ -170,6 +170,30 @@ TEST_CASE("lineage: the removal of the last field spares a new one, for up to a 
   CHECK(a.record().meta.lifetime() == no_expiry);
 }
 
+TEST_CASE("lineage: a removed last field stays away if the hash has expired, or if no join is possible",
+          "[lineage]") {
+  const bool has_reserve = GENERATE(true, false);
+  Member a{1, {.capacity_bytes = 1 << 20, .reserve_bytes = has_reserve ? 1U << 20 : 0}}, b{2};
+  a.write(hash_of({"ada", "1"}), 0);
+  a.execute({.action = Action::expire, .ttl = 5s}, 0);
+  b.learn(a, 0);
+  a.write("", 10);
+  b.write(hash_of({"ada", "1", "bob", "2"}), 20);
+  b.execute({.action = Action::expire, .ttl = 1h}, 20);
+  CHECK(heal(a, b, 9'000) == (has_reserve ? hash_of({"bob", "2"}) : "-"));
+}
+
+TEST_CASE("lineage: an emptied session is no logout, so a later save wins", "[lineage]") {
+  StoreOptions options{.capacity_bytes = 1 << 20, .reserve_bytes = 1 << 20};
+  options.key_rules.add("k", KeyRule::session);
+  Member a{1, options}, b{2, options};
+  a.write(hash_of({"ada", "1"}), 0);
+  b.learn(a, 0);
+  a.execute({.action = Action::erase, .entry = {.is_hash = true}, .is_save = true}, 1'000);
+  b.execute({.action = Action::set, .value = "saved"}, 9'000);
+  CHECK(heal(a, b, 9'000) == "saved");
+}
+
 TEST_CASE("lineage: a copy without its lineage never makes a change count twice", "[lineage]") {
   Member a{1}, b{2};
   b.store.cap_for_old_members(true);
@@ -263,6 +287,8 @@ TEST_CASE("lineage: a withheld value joins only a live value of the same creatio
   a.store.withhold_up_to(hlc(15));
   REQUIRE(a.value(30) == "-");
   a.learn(b, 30);
+  CHECK(a.record().meta.as_of < hlc(is_same ? 1 : 21));  // So a later set wins, even without its value.
+  a.store.withhold_up_to({});
   CHECK(a.value(30) == (is_same ? std::to_string(130 + unsent) : "30"));
 }
 
