@@ -199,6 +199,7 @@ void Draft::set_lifetime(Lifetime lifetime) {
 
 void Draft::erase(bool is_save) {
   is_save_ = is_save;
+  has_erased_ = has_erased_ || !is_save;
   is_emptied_ = false;
   all_added_.reset();
   change_ = Change::erased;

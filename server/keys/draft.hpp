@@ -179,9 +179,9 @@ class Draft {
   /// Returns whether the change only removes all fields of the hash that was seen.
   [[nodiscard]] bool is_emptied() const { return is_emptied_ && change() == Change::erased; }
   /// Returns whether the key was absent, and is created by a command that would have kept an existing value, such as
-  /// HSET, INCR or SETNX. Concurrent creations of that kind merge.
+  /// HSET, INCR or SETNX. Concurrent creations of that kind merge, unless a DEL has preceded the command.
   [[nodiscard]] bool creates() const {
-    return !seen_ && change() == Change::replaced && (amends_absent_ || is_add_);
+    return !seen_ && !has_erased_ && change() == Change::replaced && (amends_absent_ || is_add_);
   }
   /// Returns the sum of the amounts if the string was only added to since it was seen or created.
   [[nodiscard]] std::optional<std::int64_t> all_added() const { return all_added_; }
@@ -222,7 +222,7 @@ class Draft {
   std::int64_t added_ = 0;
   std::optional<std::int64_t> all_added_;
   mutable std::string edited_fields_;
-  bool is_emptied_ = false;
+  bool is_emptied_ = false, has_erased_ = false;
   bool is_pretended_ = false, is_renamed_ = false, is_add_ = false, is_save_ = false, is_hidden_ = false;
   Ms pretended_expiry_{};
 };

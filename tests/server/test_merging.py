@@ -54,6 +54,16 @@ def test_concurrent_changes_of_both_regions_hold(distant):
         assert fields(client, "room") == {"bob": "1"} and client("TTL", "room") == -1
 
 
+def test_a_del_before_an_increment_ends_a_concurrent_creation(distant):
+    here, there = (servers[0].connect() for servers in distant.regions)
+    with distant.cut_off(0):
+        assert there("INCRBY", "reset", 100) == 100
+        time.sleep(0.01)
+        assert here.pipeline([["MULTI"], ["DEL", "reset"], ["INCR", "reset"], ["EXEC"]])[-1] == [0, 1]
+    eventually(lambda: there("GET", "reset") != b"100", "the transaction arrives")
+    assert there("GET", "reset") == b"1"
+
+
 def test_a_join_invalidates_the_copy_of_a_tracking_client(distant):
     here, there = (servers[0].connect() for servers in distant.regions)
     reader = distant.regions[0][0].connect()
