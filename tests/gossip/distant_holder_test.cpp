@@ -235,6 +235,21 @@ TEST_CASE("distant holder: an atomic call outwaits round trips that are longer t
   CHECK(wires.get(caller, "k") == (is_held ? "42" : "1"));
 }
 
+TEST_CASE("distant holder: with a fetch_timeout of 0, an atomic call waits for no other region") {
+  Wires wires;
+  wires.latency = 50ms;
+  Setup setup = in_region("near");
+  setup.engine.fetch_timeout = 0ms;
+  Node& caller = wires.add(setup);
+  Node& holder = wires.add(joining({&caller}, in_region("far")));
+  wires.run(20s);
+  wires.set(holder, "k", "41");
+  wires.run(3s);
+  DistantHolder::drop_values(caller);
+  wires.act(caller, [&](Engine& engine, Now at) { REQUIRE_FALSE(engine.decide(at, increment_of("k"))); });
+  CHECK(wires.run_until([&] { return !caller.decisions.empty(); }, 40ms));
+}
+
 /// An increment of an evicted key waits for a distant peer whose round trip is not measured yet.
 struct DistantStranger {
   DistantStranger() {
