@@ -108,9 +108,12 @@ class History {
     if (kind == 11) return check_laws(key);
     if (kind == 12) return read_damaged(node, key);
     is_exact_ = false;
-    kind == 13   ? end(node, key)
-    : kind == 14 ? churn(node, key)
-                 : static_cast<void>(wall_ += run_idle_max / 3);
+    kind == 13 ? end(node, key) : kind == 14 ? churn(node, key) : pause();
+  }
+
+  /// The history stays within the retention, because only an engine restamps old entries.
+  void pause() {
+    if (++pauses_ <= 9) wall_ += run_idle_max / 3;
   }
 
   /// A counter's first TTL can move the hybrid clock a millisecond ahead.
@@ -125,11 +128,11 @@ class History {
     if (operation.action != Operation::Action::expire) operation.ttl = no_expiry;
     operation.keeps_expiry = operation.action != Operation::Action::set;
     operation.entry.is_hash = key == 1 && call.kind != Call::Kind::end;
-    call.at = time_at(node);
     const Decision decision = nodes_[node].store->execute(operation, {.lacks_nothing = true}, wall_);
     if (decision.outcome != Outcome::written || call.kind == Call::Kind::none) return;
     log_ += std::format("{}: node {} makes a call of kind {} on {} {} {}\n", step_, node,
                         static_cast<int>(call.kind), keys[key], call.field, call.amount);
+    call.at = time_at(node);
     call.seen = nodes_[node].knows[key];
     calls_[step_] = std::move(call);
     nodes_[node].knows[key].set(step_);
@@ -235,10 +238,11 @@ class History {
       if (known[i] && calls_[i].field == field) unseen &= ~calls_[i].seen;
     }
     std::vector<const Call*> found;
-    for (std::size_t i = steps_max; i-- != 0;) {
+    for (std::size_t i = 0; i < steps_max; ++i) {
       const Call& call = calls_[i];
-      if (unseen[i] && call.kind == kind && call.field == field && (found.empty() || found[0]->at == call.at))
-        found.push_back(&call);
+      if (!unseen[i] || call.kind != kind || call.field != field) continue;
+      if (!found.empty() && found[0]->at < call.at) found.clear();
+      if (found.empty() || found[0]->at == call.at) found.push_back(&call);
     }
     return found;
   }
@@ -338,7 +342,7 @@ class History {
   std::array<std::vector<Sent>, keys.size()> sent_;
   std::array<std::size_t, keys.size()> additions_{};
   std::array<Call, steps_max> calls_;
-  std::size_t step_ = 0;
+  std::size_t step_ = 0, pauses_ = 0;
   bool is_exact_ = true;
   std::string log_;
 };
