@@ -289,7 +289,12 @@ class History {
       expect(fields_of(entry(node, key)) == fields_of(entry(0, key)), "all stores agree");
     }
     for (std::size_t i = 0; i < steps_max; ++i) {
-      if (calls_[i].kind == Call::Kind::end && nodes_[0].knows[key][i])
+      // Once the key is written again, only that value tells of its end, and an expired value does not travel.
+      const auto has_expired = [&](const Call& call) {
+        return call.kind == Call::Kind::touch && key == 0 && call.seen[i] && call.expires <= wall_;
+      };
+      if (calls_[i].kind == Call::Kind::end && nodes_[0].knows[key][i] &&
+          std::ranges::none_of(calls_, has_expired))
         expect((shown_sum(0, key) & sum_of(calls_[i].seen)) == 0, "an erase or a set ends what it has seen");
     }
   }
