@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "crdt/base/flatten.hpp"
+
 namespace geolru::crdt {
 namespace {
 
@@ -199,8 +201,8 @@ bool scan_slots(const Shard& shard, const ScanFilter& filter, Scan::Visit& visit
 
 }  // namespace
 
-Drained drain(const Shard& shard, std::size_t number, RingCursor& cursor, Changes which, const Lane& lane,
-              std::size_t& bytes, WallMs now, std::vector<Outgoing>& out) {
+GEOLRU_FLATTEN Drained drain(const Shard& shard, std::size_t number, RingCursor& cursor, Changes which,
+                             const Lane& lane, std::size_t& bytes, WallMs now, std::vector<Outgoing>& out) {
   std::uint64_t& next = cursor.next[number];
   const std::uint64_t end = cursor.end[number];
   if (shard.ring().overran(next)) return Drained::lost;

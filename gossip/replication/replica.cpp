@@ -117,6 +117,7 @@ void Replica::on_gossip_round(Now now, const FailureDetector& peers) {
     if (peers_[link].above) std::erase_if(*peers_[link].above, has_expired);
     if (link.is_established()) note_expired_at(now, link);
   }
+  last_writer_ = Origin::none;
   std::erase_if(recent_writers_, [&](Origin origin) {
     return peers.is_stalled(now, origin) && store_.orphan_summary(origin, watermarks_.of(origin)).empty();
   });
@@ -168,7 +169,8 @@ void Replica::prefetch(std::span<const crdt::Incoming> records) const {
 
 crdt::Applied Replica::apply(Now now, const crdt::Incoming& record, crdt::AdmittedHlc admitted,
                              const crdt::ApplyRules& rules) {
-  if (recent_writers_.size() < limits::digest_rows_max) recent_writers_.insert(record.meta.stamp.origin);
+  if (record.meta.stamp.origin != last_writer_ && recent_writers_.size() < limits::digest_rows_max)
+    last_writer_ = *recent_writers_.insert(record.meta.stamp.origin).first;
   const crdt::Applied applied = store_.apply(record, admitted, rules, now.wall);
   if (applied == crdt::Applied::refused && origin_evictor_.evict_from_store(now)) {
     completeness_.give_up();

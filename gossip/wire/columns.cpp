@@ -10,7 +10,7 @@
 namespace geolru::gossip {
 namespace {
 
-std::uint8_t flags(const crdt::Outgoing& record) {
+[[gnu::always_inline]] inline std::uint8_t flags(const crdt::Outgoing& record) {
   if (!record.block) return record.meta.deleted ? flag_deleted : record.is_held ? flag_held : 0;
   if (crdt::is_large(*record.block)) return flag_large;
   return (record.block->has_attributes() ? flag_attributed : flag_value) |

@@ -62,7 +62,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("decide: a renewal outwaits a short pause", CALLS, "OwnStoreTrustDeadline::member_gap + 2", "2"),
     ("decide: a decider in doubt changes no session", DECIDER, "doubt_.is_pending()", "false"),
     ("decide: a call outwaits distant regions", "gossip/fetch/fetcher.cpp",
-     "    await_distant_answers(now, fetching);\n", ""),
+     "if (options_.fetch_timeout != Ms::zero()) await_distant", "if (false) await_distant"),
     ("decide: a lost swap reserves its key", DECIDER,
      "return reserve(now, reservations_[hash], request.asker, std::move(step));",
      "return answer(request.asker, std::move(step.decision));"),
