@@ -14,7 +14,9 @@ void check_records(const auto& message) {
     for (const geolru::crdt::Incoming& record : message.records) {
       const geolru::crdt::Meta& meta = record.meta;
       CHECK(meta.as_of <= meta.stamp.hlc);
-      CHECK(meta.deleted ? !record.has_value : meta.hash != geolru::crdt::clear_hash);
+      CHECK(meta.deleted || meta.hash != geolru::crdt::clear_hash);
+      CHECK(!record.has_value ||
+            meta.deleted == geolru::crdt::Attributes{record.attributes}.is_emptied_hash());
       CHECK(geolru::crdt::are_valid_attributes(record.attributes, record.value.size()));
     }
   }

@@ -62,7 +62,9 @@ bool within(const ReceivedRecords& records, const Words& words) {
   for (const crdt::Incoming& record : records.records) {
     const crdt::Meta& meta = record.meta;
     if (meta.stamp.origin == Origin::none || meta.as_of > meta.stamp.hlc) return false;
-    if (record.has_value ? meta.deleted : meta.hash == crdt::clear_hash && !meta.deleted) return false;
+    if (record.has_value ? meta.deleted != crdt::Attributes{record.attributes}.is_emptied_hash()
+                         : meta.hash == crdt::clear_hash && !meta.deleted)
+      return false;
     if (record.key.size() > limits::key_bytes_max || record.value.size() > limits::value_bytes_max)
       return false;
     for (const std::string_view part : {record.key, record.value}) {
