@@ -124,15 +124,17 @@ def differences(clients):
 def expect_outcomes(healed, apart, touched):
     """Checks that an erase has won, and that every other session has the value and expiry of some side.
 
-    A touch merges with an increment, so it may hold although the writes behind it have lost.
+    Where today's servers decide, increments add up. A touch of a number then merges too, so it may hold
+    although the writes behind it have lost.
     """
     for session, (value, expiry) in healed.items():
         values, expiries = zip(*(state[session] for state in apart))
+        if session.histories == ("increment", "increment"):
+            values += (b"%d" % (1 + sum(NUMBERS)),)
         if "erase" in session.histories:
             expect(value is None, f"the erased {session.key} is back with {value}")
         else:
-            is_merged = "increment" in session.histories and (session.key, expiry) in touched
-            expect(value in values and (expiry in expiries or is_merged),
+            expect(value in values and (expiry in expiries or (session.key, expiry) in touched),
                    f"{session.key} has {value, expiry}, but the sides had {values} and {expiries}")
 
 
