@@ -3,6 +3,7 @@
 #include <bit>
 #include <deque>
 #include <format>
+#include <optional>
 #include <string>
 
 #include "crdt/lineage/encoding.hpp"
@@ -84,13 +85,13 @@ class Sums {
   };
 
   void use_under_faults() {
-    Nemesis nemesis{world_, faults_, faults_.seed};
-    nemesis.run();
+    nemesis_.emplace(world_, faults_, faults_.seed);
+    nemesis_->run();
     for (unsigned round = 0; round < 6; ++round) {
       const std::size_t first = add_keys();
       use_keys(first, 100, Us{random_.pick({2'000, 20'000, 60'000})});
     }
-    nemesis.heal();
+    nemesis_->heal();
   }
 
   /// The first region evicts the keys before and during its partition. It waits until their stubs count as acknowledged.
@@ -222,6 +223,7 @@ class Sums {
   const Strain strain_;
   const Faults faults_;
   World world_;
+  std::optional<Nemesis> nemesis_;  // Its timers outlast the faults.
   Transcript transcript_;
   Callers callers_{world_, "of sums"};
   std::deque<Sum> sums_;
