@@ -111,12 +111,12 @@ class History {
     kind == 13 ? end(node, key) : kind == 14 ? churn(node, key) : pause();
   }
 
-  /// The history stays within the retention, because only an engine restamps old entries.
+  /// Lets some days pass, but at most 42 in all. Stores refuse records older than 49 days, and no engine renews them here.
   void pause() {
     if (++pauses_ <= 9) wall_ += run_idle_max / 3;
   }
 
-  /// A counter's first TTL can move the hybrid clock a millisecond ahead.
+  /// Returns the node's hybrid time. It can lead `wall_`, because a counter's first TTL advances it by a millisecond.
   WallMs time_at(std::size_t node) { return nodes_[node].store->clock().now(wall_); }
 
   BlockRef entry(std::size_t node, std::size_t key) {

@@ -51,7 +51,8 @@ Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, c
       std::max(shard.cleared().as_of, erased_tags_.erased_at(Attributes{winner.attributes}.tags()));
   const std::optional<Successor> successor = successor_of(winner, loser, group_erased, plain_record_rules());
   if (!successor) return std::nullopt;
-  // A withheld record travels as a stub, which is too high a price for a reminder.
+  // Until the snapshot is confirmed, peers would get the successor without its value, and lose their own copy. A
+  // successor that only notes an earlier erase is not worth that.
   if (successor->kind == Successor::Kind::reminder && shard.withholds(winner.meta.as_of)) return std::nullopt;
 
   Meta meta{.hash = key.hash, .as_of = load_time_after(winner.meta.as_of)};

@@ -94,7 +94,7 @@ bool is_addition(const Operation& creation) {
     change->gives_ttl = !operation.keeps_expiry;
     return changed_lineage(lineage, entry->value(), *change);
   }
-  // A hash that gets a field again goes on from its emptied lineage, which knows the removed fields.
+  // A write to an emptied hash extends the old lineage, so that a later join does not bring the removed fields back.
   if (seen.emptied && change->is_hash && !was_born_by(seen.emptied->lineage(), tags_erased)) {
     change->gives_ttl = true;
     return changed_lineage(seen.emptied->lineage(), {}, *change);

@@ -200,8 +200,8 @@ class Replica : Component {
   const std::uint64_t lists_fingerprint_ = store_.options().key_rules.fingerprint();
   PerLink<PeerHorizons> peers_{links_};
   std::set<Origin> recent_writers_;
-  Origin last_writer_ =
-      Origin::none;  // One of those, or none. Most records follow another of the same writer.
+  // The origin that `apply` last added to `recent_writers_`. Consecutive records of one writer skip the insertion.
+  Origin last_writer_ = Origin::none;
   // The keys whose joins only the neighbours were sent, each with a time at or after its last join. Other regions get
   // the same changes from their writers, so a busy key need not send them more than one join in each round.
   std::map<crdt::KeyHash, Hlc> unsent_joins_;
