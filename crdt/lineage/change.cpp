@@ -197,7 +197,7 @@ Spelling spelling_of_cells(const LineageChange& change) {
 std::string root_lineage(const Incoming& plain, const PlainRecordRules& rules) {
   const Hlc born = plain.meta.as_of;
   if (born.is_zero()) return {};
-  const bool is_set = rules.are_sets_certain && born.raw % 2 == 0;
+  const bool is_set = rules.is_set(plain.meta);
   const LineageChange change{.value = plain.value, .is_hash = Attributes{plain.attributes}.is_hash()};
   return first_lineage({.born = born,
                         .after = {is_set ? born.raw - 1 : 0},

@@ -38,6 +38,8 @@ struct PlainRecordRules {
   /// If set, a plain value with an even version is a set. Beside a node of release 0.9, it may also be a new counter or
   /// hash whose lineage that node has dropped.
   bool are_sets_certain = true;
+
+  [[nodiscard]] bool is_set(const Meta& plain) const { return are_sets_certain && plain.as_of.raw % 2 == 0; }
 };
 
 /// Returns the lineage from which the changes of a plain value descend. Every node computes the same one.

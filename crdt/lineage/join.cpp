@@ -115,11 +115,25 @@ std::optional<Successor> successor_after(Hlc ended, const Incoming& winner, cons
       [](EncodedLineage raised) { return Successor{Successor::Kind::reminder, std::move(raised)}; });
 }
 
+/// Returns the last end of the key that a record without a value shows, or zero. The value of a set that has not expired
+/// may still arrive, and is then repeated.
+Hlc end_shown_by(const Incoming& stub, const PlainRecordRules& rules, WallMs now) {
+  const Meta& meta = stub.meta;
+  if (is_outright_erase(meta)) return meta.as_of;
+  if (const std::optional<LineageHead> head = LineageReader{stub.lineage}.head()) return head->after;
+  const bool is_expired_set =
+      !meta.as_of.is_zero() && meta.as_of == meta.stamp.hlc && rules.is_set(meta) && meta.expires() <= now;
+  return is_expired_set ? Hlc{meta.as_of.raw - 1} : Hlc{};
+}
+
 }  // namespace
 
-bool have_same_birth(std::string_view a, std::string_view b) {
-  const std::optional<LineageHead> ours = LineageReader{a}.head(), theirs = LineageReader{b}.head();
-  return ours && theirs && ours->born == theirs->born;
+bool vouches_for(const Incoming& witness, const Incoming& value) {
+  const std::optional<LineageHead> ours = LineageReader{value.lineage}.head(),
+                                   theirs = LineageReader{witness.lineage}.head();
+  return witness.has_value && ours && theirs && is_hash_record(witness) == is_hash_record(value) &&
+         are_joinable(*ours, *theirs, is_hash_record(value)) &&
+         std::ranges::includes(Attributes{witness.attributes}.tags(), Attributes{value.attributes}.tags());
 }
 
 bool are_joinable(const LineageHead& a, const LineageHead& b, bool is_hash) {
@@ -150,12 +164,12 @@ Lineage join(Lineage a, Lineage b) {
 }
 
 std::optional<Successor> successor_of(const Incoming& winner, const Incoming& loser, Hlc group_erased,
-                                      const PlainRecordRules& rules) {
+                                      const PlainRecordRules& rules, WallMs now) {
   const std::optional<LineageHead> ours = LineageReader{winner.lineage}.head();
   if (!ours) return std::nullopt;
-  const Hlc erased = is_outright_erase(loser.meta) ? loser.meta.as_of : Hlc{};
-  if (std::max(erased, group_erased) >= ours->born) return Successor{Successor::Kind::erase};
-  if (!loser.has_value) return erased.is_zero() ? std::nullopt : successor_after(erased, winner, *ours);
+  const Hlc ended = loser.has_value ? Hlc{} : end_shown_by(loser, rules, now);
+  if (std::max(ended, group_erased) >= ours->born) return Successor{Successor::Kind::erase};
+  if (!loser.has_value) return ended.is_zero() ? std::nullopt : successor_after(ended, winner, *ours);
 
   const std::string root = loser.lineage.empty() ? root_lineage(loser, rules) : std::string{};
   const std::string_view lineage = loser.lineage.empty() ? root : loser.lineage;

@@ -6,7 +6,7 @@
 //
 // A value with a lineage is *unmerged* until all peers have acknowledged it, and stays that long. Its stub alone would
 // replace a peer's concurrent value without a join. The same holds for the lineage of an emptied hash, whose stub is
-// a tombstone. A full reserve drops these values first.
+// a tombstone, and for an expired value that alone tells of an earlier erase. A full reserve drops these values first.
 #pragma once
 
 #include <atomic>

@@ -23,33 +23,38 @@ std::optional<EntryOptions> options_of_successor(const Successor& successor, con
                                                                        : std::nullopt;
 }
 
+/// Returns the stub of a record. The stub keeps the lineage, which still tells of the key's last end.
+Incoming without_value(const Incoming& record) { return {.meta = record.meta, .lineage = record.lineage}; }
+
 }  // namespace
 
 /// Returns the held record, with its value only if that can be trusted. The value may come from the reserve.
 ///
-/// A restored value is withheld, because it may have been erased meanwhile. A peer's live value that descends from the
-/// same creation rules that out.
+/// A restored value is withheld, because it may have been erased meanwhile. A peer's live value can rule that out.
 Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, const Known& known,
                                      const Incoming& came, WallMs now) const {
   const Meta meta = shard.meta_of(key, known);
   const Block* const value = shard.value_of(key.place, known);
-  const bool is_trusted = value != nullptr && shard.is_valid(meta, value, now) &&
-                          !gc_floor_.is_pending_for(meta.as_of) &&
-                          (!shard.withholds(meta.as_of) || have_same_birth(value->lineage(), came.lineage));
-  return as_incoming(meta, is_trusted ? value : nullptr);
+  const Incoming record = as_incoming(meta, value);
+  const bool is_trusted = shard.is_valid(meta, value, now) && !gc_floor_.is_pending_for(meta.as_of) &&
+                          (!shard.withholds(meta.as_of) || vouches_for(came, record));
+  return is_trusted ? record : without_value(record);
 }
 
 /// Called when a peer's record meets the held record. Writes their successor, unless the winner needs none.
 [[gnu::noinline]] std::optional<StoreCore::Stored> EngineStore::put_successor(Shard& shard,
                                                                               const Meeting& meeting,
                                                                               Applied& applied) {
-  const auto& [key, known, came, wins, provenance, wall, now] = meeting;
+  const auto& [key, known, in, is_servable, wins, provenance, wall, now] = meeting;
+  const Incoming came = is_servable ? in : without_value(in);
   const Incoming held = known ? trusted_record(shard, key, known, came, now) : Incoming{};
   const Incoming &winner = wins ? came : held, &loser = wins ? held : came;
-  if (winner.lineage.empty() || (loser.has_value && loser.key != winner.key)) return std::nullopt;
+  if (!winner.has_value || winner.lineage.empty() || (loser.has_value && loser.key != winner.key))
+    return std::nullopt;
   const Hlc group_erased =
       std::max(shard.cleared().as_of, erased_tags_.erased_at(Attributes{winner.attributes}.tags()));
-  const std::optional<Successor> successor = successor_of(winner, loser, group_erased, plain_record_rules());
+  const std::optional<Successor> successor =
+      successor_of(winner, loser, group_erased, plain_record_rules(), now);
   if (!successor) return std::nullopt;
   // Until the snapshot is confirmed, peers would get the successor without its value, and lose their own copy. A
   // successor that only notes an earlier erase is not worth that.

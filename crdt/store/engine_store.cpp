@@ -77,8 +77,7 @@ GEOLRU_FLATTEN Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitt
     const bool may_have_lineage =
         wins ? !in.lineage.empty() : !held.record.lineage.empty() || !shard.unsent().empty();
     if (may_have_lineage && rules.may_repeat && before.stamp != meta.stamp) [[unlikely]] {
-      const Incoming came = is_servable(held, in, facts) ? in : Incoming{.meta = meta};
-      const Meeting meeting{key, known, came, wins, rules.provenance, wall, now};
+      const Meeting meeting{key, known, in, is_servable(held, in, facts), wins, rules.provenance, wall, now};
       if (const std::optional<Stored> successor = put_successor(shard, meeting, applied)) return successor;
     }
     if (wins && before.as_of != before.stamp.hlc && rules.may_repeat) {

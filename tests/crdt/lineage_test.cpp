@@ -276,7 +276,7 @@ TEST_CASE("lineage: an emptied hash takes no entry, and leaves the reserve once 
   CHECK(b.value(40).size() == hash_of({"bob", "2", "eve", "3"}).size());
 }
 
-TEST_CASE("lineage: a withheld value joins only a live value of the same creation", "[lineage]") {
+TEST_CASE("lineage: a withheld value joins a live value, also of another creation", "[lineage]") {
   Member a{1}, b{2};
   a.add(100, 0);
   const bool is_same = GENERATE(true, false);
@@ -289,7 +289,46 @@ TEST_CASE("lineage: a withheld value joins only a live value of the same creatio
   a.learn(b, 30);
   CHECK(a.record().meta.as_of < hlc(is_same ? 1 : 21));  // So a later set wins, even without its value.
   a.store.withhold_up_to({});
-  CHECK(a.value(30) == (is_same ? std::to_string(130 + unsent) : "30"));
+  CHECK(a.value(30) == std::to_string(130 + unsent));
+}
+
+TEST_CASE("lineage: a withheld value joins no value that could have outlived its erase", "[lineage]") {
+  Member a{1}, b{2};
+  Operation creation{.action = Action::increment, .amount = 100};
+  SECTION("the key was erased") { b.execute({.action = Action::erase}, 10); }
+  SECTION("a tag may have been erased") { REQUIRE(creation.entry.tags.add(a.store.tag("users"))); }
+  a.execute(creation, 0);
+  b.add(1, 20);
+  a.store.withhold_up_to(hlc(15));
+  a.learn(b, 30);
+  CHECK(a.value(30) == "1");
+}
+
+TEST_CASE("lineage: an expired value still ends what its creation had ended", "[lineage]") {
+  Member ender{1}, keeper{2}, stranger{3};
+  keeper.add(100, 0);
+  ender.learn(keeper, 0);
+  if (GENERATE(true, false)) {
+    ender.execute({.action = Action::erase}, 10);
+    ender.execute({.action = Action::increment, .amount = 10, .ttl = 1s}, 20);
+  } else {
+    ender.execute({.action = Action::set, .value = "0", .ttl = 1s}, 20);
+  }
+  stranger.add(1, 30);
+  if (GENERATE(true, false)) ender.store.sweep(100'000, at(5'000));
+  const bool has_joined = GENERATE(true, false);
+  if (has_joined) stranger.learn(keeper, 5'000);
+  ender.learn(stranger, 5'000);
+  CHECK(heal(ender, keeper, 5'000) == (has_joined ? "-" : "1"));
+}
+
+TEST_CASE("lineage: an expired value stays in the reserve only if it tells of an end", "[lineage]") {
+  Member member{1};
+  const bool was_erased = GENERATE(true, false);
+  if (was_erased) member.execute({.action = Action::erase}, 10);
+  member.execute({.action = Action::increment, .amount = 1, .ttl = 1s}, 20);
+  member.store.sweep(100'000, at(5'000));
+  CHECK(static_cast<bool>(member.record().block) == was_erased);
 }
 
 TEST_CASE("lineage: local caches, rows, sets and large hashes have none", "[lineage]") {
