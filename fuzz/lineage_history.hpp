@@ -289,12 +289,7 @@ class History {
       expect(fields_of(entry(node, key)) == fields_of(entry(0, key)), "all stores agree");
     }
     for (std::size_t i = 0; i < steps_max; ++i) {
-      // Once the key is written again, only that value tells of its end, and an expired value does not travel.
-      const auto has_expired = [&](const Call& call) {
-        return call.kind == Call::Kind::touch && key == 0 && call.seen[i] && call.expires <= wall_;
-      };
-      if (calls_[i].kind == Call::Kind::end && nodes_[0].knows[key][i] &&
-          std::ranges::none_of(calls_, has_expired))
+      if (calls_[i].kind == Call::Kind::end && nodes_[0].knows[key][i])
         expect((shown_sum(0, key) & sum_of(calls_[i].seen)) == 0, "an erase or a set ends what it has seen");
     }
   }
@@ -331,7 +326,7 @@ class History {
              "a node writes only valid lineages");
     };
     for (const auto& [winner, loser] : {std::pair{whole, damaged}, std::pair{damaged, whole}}) {
-      if (const auto successor = successor_of(winner, loser, {}, {store.cap()}))
+      if (const auto successor = successor_of(winner, loser, {}, {store.cap()}, wall_))
         check_result(successor->content.lineage, successor->content.value);
     }
     const LineageChange change{
