@@ -49,6 +49,8 @@ struct ShardOptions {
   const KeyRules* rules = nullptr;
   /// Equals `rules`, but is null while all lists of keys are empty and the shard keeps no values.
   const KeyRules* lists = nullptr;
+  /// Returns the key's last end before the creation of an entry with this lineage.
+  Hlc (*end_before)(std::string_view lineage) = nullptr;
   bool keeps_any = false;  ///< A list names kept keys, or the shard has stored a kept value.
 
   [[nodiscard]] bool is_replicated() const { return ring_events != 0; }

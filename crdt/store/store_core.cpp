@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "crdt/base/flatten.hpp"
+#include "crdt/lineage/encoding.hpp"
 #include "crdt/store/store_hold.hpp"
 #include "crdt/store/store_read.hpp"
 
@@ -19,6 +20,10 @@ constexpr std::size_t check_interval_share = 128;
 
 GEOLRU_FLATTEN void free_block(Retired& what, void*) noexcept { Block::of(what).release(); }
 void free_table(Retired& what, void*) noexcept { delete &Index::Table::of(what); }
+
+Hlc end_before(std::string_view lineage) {
+  return LineageReader{lineage}.head().value_or(LineageHead{}).after;
+}
 
 /// Size of a stub bucket that holds one stub.
 constexpr std::size_t stub_bytes_min = 256;
@@ -109,6 +114,7 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
                            .displaced_bytes = options.capacity_bytes / displaced_table_share / count,
                            .rules = &options_.key_rules,
                            .lists = options.key_rules.items().empty() ? nullptr : &options_.key_rules,
+                           .end_before = end_before,
                            .keeps_any = options.key_rules.keeps_any()};
   for (std::size_t i = 0; i < count; ++i) {
     shards_.push_back(

@@ -161,7 +161,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("reserve: a crashed neighbour is given up", "gossip/liveness/absent_peers.cpp",
      "2 * linked > neighbours_.size() + 1", "false"),
     ("reserve: an evicted value stays until links have sent it", "crdt/shard/shard.cpp",
-     "if (is_kept && lacks_space && options_.is_replicated())", "if (false)"),
+     "if (is_kept && options_.is_replicated())", "if (false)"),
     ("reserve: but not when its key is overwritten", "crdt/shard/shard.cpp",
      "  unsent().discard(stub.place);\n", ""),
     ("reserve: nor when a resync puts it in doubt", "crdt/store/engine_horizons.cpp",
