@@ -116,7 +116,7 @@ std::optional<Successor> successor_after(Hlc ended, const Incoming& winner, cons
 }
 
 /// Returns the last end of the key that a record without a value shows, or zero. The value of a set that has not expired
-/// may still arrive, and is then repeated.
+/// may still arrive, and is then repeated. A record with a lineage never has its stamp as its version.
 Hlc end_shown_by(const Incoming& stub, const PlainRecordRules& rules, WallMs now) {
   const Meta& meta = stub.meta;
   if (is_outright_erase(meta)) return meta.as_of;
@@ -128,12 +128,9 @@ Hlc end_shown_by(const Incoming& stub, const PlainRecordRules& rules, WallMs now
 
 }  // namespace
 
-bool vouches_for(const Incoming& witness, const Incoming& value) {
-  const std::optional<LineageHead> ours = LineageReader{value.lineage}.head(),
-                                   theirs = LineageReader{witness.lineage}.head();
-  return witness.has_value && ours && theirs && is_hash_record(witness) == is_hash_record(value) &&
-         are_joinable(*ours, *theirs, is_hash_record(value)) &&
-         std::ranges::includes(Attributes{witness.attributes}.tags(), Attributes{value.attributes}.tags());
+bool have_same_birth(std::string_view a, std::string_view b) {
+  const std::optional<LineageHead> ours = LineageReader{a}.head(), theirs = LineageReader{b}.head();
+  return ours && theirs && ours->born == theirs->born;
 }
 
 bool are_joinable(const LineageHead& a, const LineageHead& b, bool is_hash) {

@@ -14,13 +14,12 @@
 
 namespace geolru::crdt {
 
+/// Returns whether two encoded lineages descend from one creation.
+[[nodiscard]] bool have_same_birth(std::string_view a, std::string_view b);
+
 /// Returns whether two lineages describe the same life of a key. Two created numbers without an addition stay apart,
 /// because they may be locks, and the release of one would end the other.
 [[nodiscard]] bool are_joinable(const LineageHead& a, const LineageHead& b, bool is_hash);
-
-/// Returns whether the live value `witness` shows that no erase has ended `value`. That is so if the two would join, and
-/// the witness has all tags of the value.
-[[nodiscard]] bool vouches_for(const Incoming& witness, const Incoming& value);
 
 /// Returns the lineage with the changes of both. The join commutes, associates and is idempotent, apart from the order
 /// of fields and runs. That needs one condition: neither side has forgotten a run which the other has extended.

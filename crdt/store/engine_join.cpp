@@ -30,14 +30,16 @@ Incoming without_value(const Incoming& record) { return {.meta = record.meta, .l
 
 /// Returns the held record, with its value only if that can be trusted. The value may come from the reserve.
 ///
-/// A restored value is withheld, because it may have been erased meanwhile. A peer's live value can rule that out.
+/// A restored value is withheld, because it may have been erased meanwhile. A peer's live value that descends from the
+/// same creation rules that out. Another creation does not, because its member may have started empty.
 Incoming EngineStore::trusted_record(const Shard& shard, const LookupKey& key, const Known& known,
                                      const Incoming& came, WallMs now) const {
   const Meta meta = shard.meta_of(key, known);
   const Block* const value = shard.value_of(key.place, known);
   const Incoming record = as_incoming(meta, value);
-  const bool is_trusted = shard.is_valid(meta, value, now) && !gc_floor_.is_pending_for(meta.as_of) &&
-                          (!shard.withholds(meta.as_of) || vouches_for(came, record));
+  const bool is_trusted =
+      shard.is_valid(meta, value, now) && !gc_floor_.is_pending_for(meta.as_of) &&
+      (!shard.withholds(meta.as_of) || (came.has_value && have_same_birth(record.lineage, came.lineage)));
   return is_trusted ? record : without_value(record);
 }
 

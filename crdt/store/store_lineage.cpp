@@ -70,7 +70,7 @@ bool is_addition(const Operation& creation) {
 }
 
 /// Returns the lineage of the planned record, or nothing. A new lineage must name its record's version, so this sets
-/// `planned.as_of` for a creation.
+/// `planned.as_of`. That also tells the stub of such a record from that of a set.
 [[gnu::noinline]] std::string StoreCore::plan_lineage(const Operation& operation, const Sighting& seen,
                                                       std::string_view value, Amendment& planned,
                                                       WallMs wall) {
@@ -80,6 +80,11 @@ bool is_addition(const Operation& creation) {
   if (!change) return {};
   if (planned.as_of) clock_.lift(*planned.as_of);
   change->stamp = {clock_.tick(wall), self()};
+  const Hlc version = planned.as_of.value_or(change->stamp.hlc);
+  const auto versioned = [&](std::string lineage) {
+    if (!lineage.empty()) planned.as_of = version;
+    return lineage;
+  };
   const Hlc tags_erased = std::max(seen.tag_erases.latest, seen.tag_erases.unknown_up_to);
 
   if (const Block* const entry = seen.entry.get()) {
@@ -88,22 +93,19 @@ bool is_addition(const Operation& creation) {
                                  : root_lineage(as_incoming(*seen.meta, entry), plain_record_rules());
     const std::string_view lineage = entry->has_lineage() ? entry->lineage() : root;
     if (operation.action == Operation::Action::expire)
-      return touched_lineage(lineage, value, change->stamp.hlc);
+      return versioned(touched_lineage(lineage, value, change->stamp.hlc));
     if (attributes.tag_count() > entry->attributes().tag_count() && was_born_by(lineage, tags_erased))
       return {};
     change->gives_ttl = !operation.keeps_expiry;
-    return changed_lineage(lineage, entry->value(), *change);
+    return versioned(changed_lineage(lineage, entry->value(), *change));
   }
   // A write to an emptied hash extends the old lineage, so that a later join does not bring the removed fields back.
   if (seen.emptied && change->is_hash && !was_born_by(seen.emptied->lineage(), tags_erased)) {
     change->gives_ttl = true;
-    return changed_lineage(seen.emptied->lineage(), {}, *change);
+    return versioned(changed_lineage(seen.emptied->lineage(), {}, *change));
   }
   change->gives_ttl = !cap(operation.max_ttl).is_unlimited(planned.plan.ttl());
-  const Hlc born = planned.as_of.value_or(change->stamp.hlc);
-  std::string lineage = created_lineage(*change, born, std::min(seen.ended, Hlc{born.raw - 1}));
-  if (!lineage.empty()) planned.as_of = born;
-  return lineage;
+  return versioned(created_lineage(*change, version, std::min(seen.ended, Hlc{version.raw - 1})));
 }
 
 }  // namespace geolru::crdt

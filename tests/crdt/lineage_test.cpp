@@ -1,6 +1,7 @@
 // Counters and hashes that merge, between stores. fuzz/lineage_history.hpp checks random histories against a model.
 #include <chrono>
 #include <limits>
+#include <ranges>
 #include <string>
 
 #include "crdt/lineage/join.hpp"
@@ -276,7 +277,7 @@ TEST_CASE("lineage: an emptied hash takes no entry, and leaves the reserve once 
   CHECK(b.value(40).size() == hash_of({"bob", "2", "eve", "3"}).size());
 }
 
-TEST_CASE("lineage: a withheld value joins a live value, also of another creation", "[lineage]") {
+TEST_CASE("lineage: a withheld value joins only a live value of the same creation", "[lineage]") {
   Member a{1}, b{2};
   a.add(100, 0);
   const bool is_same = GENERATE(true, false);
@@ -289,23 +290,39 @@ TEST_CASE("lineage: a withheld value joins a live value, also of another creatio
   a.learn(b, 30);
   CHECK(a.record().meta.as_of < hlc(is_same ? 1 : 21));  // So a later set wins, even without its value.
   a.store.withhold_up_to({});
-  CHECK(a.value(30) == std::to_string(130 + unsent));
+  CHECK(a.value(30) == (is_same ? std::to_string(130 + unsent) : "30"));
 }
 
-TEST_CASE("lineage: a withheld value joins no value that could have outlived its erase", "[lineage]") {
+TEST_CASE("lineage: the stub of a short counter that was extended is no set", "[lineage]") {
   Member a{1}, b{2};
-  Operation creation{.action = Action::increment, .amount = 100};
-  SECTION("the key was erased") { b.execute({.action = Action::erase}, 10); }
-  SECTION("a tag may have been erased") { REQUIRE(creation.entry.tags.add(a.store.tag("users"))); }
-  a.execute(creation, 0);
-  b.add(1, 20);
-  a.store.withhold_up_to(hlc(15));
-  a.learn(b, 30);
-  CHECK(a.value(30) == "1");
+  a.execute({.action = Action::increment, .amount = 1, .ttl = 300ms}, 0);
+  a.execute({.action = Action::expire, .ttl = 400ms, .renewal = Renewal::full}, 10);
+  b.learn(a, 10);
+  a.execute({.action = Action::expire, .ttl = 1h, .renewal = Renewal::full}, 350);
+  b.store.sweep(100'000, at(450));
+  CHECK(heal(a, b, 450) == "1");
+}
+
+TEST_CASE("lineage: expired values take little of the reserve", "[lineage]") {
+  Member member{1};
+  member.store.keep_unacknowledged(std::make_shared<Stamps>());
+  for (int i = 0; i < 2'000; ++i) {
+    const std::string key = std::to_string(i);
+    member.store.erase(key, at(10));
+    const Operation increment{.key = key, .action = Action::increment, .amount = 1, .ttl = 1s};
+    REQUIRE(member.store.execute(increment, {.lacks_nothing = true}, at(20)).outcome == Outcome::written);
+  }
+  member.store.sweep(1'000'000, at(5'000));
+  const auto is_kept = [&](int i) {
+    return !!member.store.show(member.store.hash(std::to_string(i)))->block;
+  };
+  const auto kept = std::ranges::count_if(std::views::iota(0, 2'000), is_kept);
+  CHECK((kept > 0 && kept < 100));
 }
 
 TEST_CASE("lineage: an expired value still ends what its creation had ended", "[lineage]") {
   Member ender{1}, keeper{2}, stranger{3};
+  ender.store.keep_unacknowledged(std::make_shared<Stamps>());
   keeper.add(100, 0);
   ender.learn(keeper, 0);
   if (GENERATE(true, false)) {
@@ -324,6 +341,7 @@ TEST_CASE("lineage: an expired value still ends what its creation had ended", "[
 
 TEST_CASE("lineage: an expired value stays in the reserve only if it tells of an end", "[lineage]") {
   Member member{1};
+  member.store.keep_unacknowledged(std::make_shared<Stamps>());
   const bool was_erased = GENERATE(true, false);
   if (was_erased) member.execute({.action = Action::erase}, 10);
   member.execute({.action = Action::increment, .amount = 1, .ttl = 1s}, 20);
