@@ -155,6 +155,7 @@ gossip_tests = files(
   'gossip/claim_test.cpp',
   'gossip/compression_test.cpp',
   'gossip/decide_test.cpp',
+  'gossip/hold_test.cpp',
   'gossip/dialer_test.cpp',
   'gossip/distant_holder_test.cpp',
   'gossip/known_keys_test.cpp',

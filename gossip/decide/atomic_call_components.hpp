@@ -25,6 +25,7 @@ class AtomicCallComponents : Component {
   [[nodiscard]] WriteWaiters& waiters() { return waiters_; }
   [[nodiscard]] const WriteWaiters& waiters() const { return waiters_; }
   [[nodiscard]] bool decides(crdt::KeyHash hash) const { return election_.decides(hash); }
+  [[nodiscard]] bool holds_keys() const { return election_.holds_keys(); }
 
   void on_message(Now now, Link& link, const Candidacy& candidacy);
   void on_message(Now now, Link& link, const ReceivedDecideRequest& request) {
@@ -58,7 +59,13 @@ class AtomicCallComponents : Component {
   OwnAckSetJoiner admission_{context_, cluster_, election_};
   WriteConfirmations confirmations_{context_, election_, cluster_};
   WriteWaiters waiters_{context_, cluster_, replication_, confirmations_};
-  Decider decider_{context_, replication_.replica, replication_.transfers, fetcher_, election_, waiters_,
+  Decider decider_{context_,
+                   replication_.replica,
+                   replication_.transfers,
+                   fetcher_,
+                   election_,
+                   waiters_,
+                   cluster_.lifecycle,
                    doubt_};
   AtomicCallRouter calls_{context_,
                           replication_.replica,

@@ -4,7 +4,10 @@
 //
 // A call takes effect at most once: it has one request under way at a time, and the request is sent again
 // only if the decider answered that it did nothing. The exception is a call with `alone_if_unreachable` (the
-// option to execute locally if no decider answers), whose request may also be repeated when no answer comes.
+// option to execute locally if no decider answers), whose request may also be repeated when no answer comes. It then
+// takes effect twice only if another node executes the repetition; see RememberedAnswers.
+//
+// The request that ends a *hold* (hold.hpp) goes to the node that has granted it, even if that no longer decides the key.
 //
 // A *renewal* gives a session a new TTL. If its decider is silent for so long that the decider must catch up before it
 // decides again (see MemberStallRecovery), the request expires, and this node executes the renewal like a touch.
@@ -82,7 +85,7 @@ class AtomicCallRouter : Component {
     SteadyMs give_up_at{};
 
     State state = State::pausing;
-    SteadyMs since{};
+    SteadyMs since{};                     // While the call is remote, when its request was sent.
     SteadyMs alone_at = SteadyMs::max();  // When a renewal next checks whether its decider is silent.
     LinkId asked{};                       // The link of the latest request, or zero if this node was asked.
     unsigned pauses = 0, fetches = 0;
@@ -97,6 +100,9 @@ class AtomicCallRouter : Component {
     bool seems_paused = false;  // The renewal's last check has found its decider silent for long enough.
     // A decider has answered without executing the call, so no short deadline applies.
     bool was_refused = false;
+    bool is_repeated = false;            // A request has had no answer.
+    std::optional<Origin> granter = {};  // The node that holds the key for this call.
+    Hlc erases_as_of = {};               // When an erase that needs no value was sent.
     Decision decision = {};
 
     [[nodiscard]] bool is_remote() const {
@@ -111,6 +117,10 @@ class AtomicCallRouter : Component {
     SteadyMs since;
     SteadyMs passed_from;  // Renewals go round the neighbour from this time.
   };
+  struct Grant {
+    Origin granter{};
+    SteadyMs until;
+  };
   using Table = std::map<CallId, Call>;
 
   [[nodiscard]] bool is_renewal(const CallRequest& request) const;
@@ -118,14 +128,20 @@ class AtomicCallRouter : Component {
   [[nodiscard]] bool passes_silent_decider(Now now, Call& call, const Link& link);
   [[nodiscard]] bool is_overdue(const Link& link);
   void note_overdue(Now now, const Link& link, Ms until_passed);
+  [[nodiscard]] static bool only_holds(const Call& call);
+  [[nodiscard]] Link* link_to_granter(const Call& call) const;
+  void note_grant(Now now, CallId id, const Call& call);
   void ask(Now now, Table::iterator call);
   void send(Now now, Table::iterator call, Link& link);
   [[nodiscard]] std::optional<crdt::Outgoing> own_record(Now now, const Call& call) const;
   void pause(Now now, Call& call);
+  void retry(Now now, Table::iterator call);
   void take(Now now, Table::iterator call, Decision decision);
   void supply(Now now, Table::iterator call, crdt::Version lacked);
   void fetch(Now now, Table::iterator call, std::optional<crdt::Version> lacked);
   void on_fetched(Now now, Table::iterator call, const FetchEnded& ended);
+  void abandon_hold(Now now, Table::iterator call, Decision decision);
+  void erase_alone(Now now, Table::iterator call);
   void give_up(Now now, Table::iterator call, Outcome outcome);
   void finish(Table::iterator call, Decision decision);
 
@@ -137,7 +153,8 @@ class AtomicCallRouter : Component {
   WriteWaiters& waiters_;
   const Lifecycle& lifecycle_;
   const MemberStallRecovery& doubt_;
-  Table calls_;  // Invariant: at most limits::atomic_calls_max.
+  Table calls_;                     // Invariant: at most limits::atomic_calls_max.
+  std::map<CallId, Grant> grants_;  // The holds of this node's callers, until their next requests.
   PerLink<std::optional<Overdue>> overdue_{links_};
   std::optional<CallId> beginning_;  // The call that begin() is working on, and its result.
   std::optional<Decision> immediate_;

@@ -5,6 +5,9 @@
 // requests for the key wait in the order of their arrival, so a slow or distant caller cannot starve.
 // Requests also wait while the decider fetches a value that a caller could not find.
 //
+// A caller may also ask for a hold (hold.hpp). Its next request ends the hold, and is executed here even if the key is
+// passing to another decider.
+//
 // No message carries a large value whole. A neighbour must first fetch a large entry, and it sends a large
 // new value in parts. The key stays reserved for that neighbour while either transfer progresses.
 #pragma once
@@ -14,6 +17,8 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/decide/hold.hpp"
+#include "gossip/decide/remembered_answers.hpp"
 #include "gossip/fetch/fetcher.hpp"
 #include "gossip/wait/member_stall_recovery.hpp"
 #include "gossip/wait/waiters.hpp"
@@ -31,17 +36,21 @@ bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link&
 class Decider : Component {
  public:
   Decider(Context& context, Replica& replica, LargeValueTransfers& transfers, Fetcher& fetcher,
-          DeciderElection& election, WriteWaiters& waiters, const MemberStallRecovery& doubt)
+          DeciderElection& election, WriteWaiters& waiters, const Lifecycle& lifecycle,
+          const MemberStallRecovery& doubt)
       : Component{context},
         replica_{replica},
         transfers_{transfers},
         fetcher_{fetcher},
         election_{election},
         waiters_{waiters},
+        lifecycle_{lifecycle},
         doubt_{doubt} {}
 
   struct Request {
     Asker asker;
+    Origin process{};  ///< The asker's node, unless that is this one.
+    Manner manner = {};
     bool confirms = false;
     crdt::BlockRef copy = {};             ///< The key's value, for use if the store has only its stub.
     SteadyMs deadline = SteadyMs::max();  ///< After this time, the caller may have timed out.
@@ -79,6 +88,7 @@ class Decider : Component {
     Outcome last = Outcome::moved;  // The outcome that was last sent to `holder`.
     Ms patience{};                  // How long the key stays reserved for the holder's next request.
     std::string upload;             // The parts of the holder's large value that have arrived.
+    std::optional<Hold> hold;
 
     /// Returns true if `next`, the outcome of the holder's latest request, is progress rather than a lost
     /// race. Progress is another uploaded part, or the first conflict after the holder had to fetch a large
@@ -93,19 +103,26 @@ class Decider : Component {
     // If set, the key is reserved this long for the caller's next request.
     std::optional<Ms> patience = std::nullopt;
     std::string upload = {};
-    bool omits_value = false;  // The caller has the value that the key now has.
+    bool omits_value = false;                 // The caller has the value that the key now has.
+    std::optional<Hold> hold = std::nullopt;  // If set, the reservation is this hold.
   };
   using Reservations = std::map<crdt::KeyHash, Reservation>;
 
   [[nodiscard]] bool may_decide(crdt::KeyHash hash, std::string_view key) const;
+  [[nodiscard]] bool is_holder(Now now, crdt::KeyHash hash, const Request& request) const;
+  [[nodiscard]] bool repeats_answer(Now now, const Request& request);
+  void serve_holder(Now now, Reservations::iterator reservation, const Request& request,
+                    const crdt::Operation& operation);
   [[nodiscard]] Step execute(Now now, const Request& request, crdt::Operation operation,
-                             std::string upload = {});
+                             std::string upload = {}, const Hold* hold = nullptr);
+  void plan_reservation(Now now, const Request& request, Step& step) const;
+  void on_written(Now now, const Request& request, Decision& decision);
   [[nodiscard]] bool accepts_part(const Request& request, const std::string& upload) const;
   [[nodiscard]] bool begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
                                  const crdt::Operation& operation);
   void notify_queued(Now now, Request& request);
   void enqueue(Now now, Reservation& reservation, const Request& request, const crdt::Operation& operation);
-  void reserve(Now now, Reservation& reservation, const Asker& holder, Step step);
+  void reserve(Now now, Reservations::iterator reservation, const Asker& holder, Step step);
   void pass_on(Now now, Reservations::iterator reservation);
   void answer(const Asker& asker, Decision decision, bool omits_value = false);
 
@@ -114,6 +131,7 @@ class Decider : Component {
   Fetcher& fetcher_;
   DeciderElection& election_;
   WriteWaiters& waiters_;
+  const Lifecycle& lifecycle_;
   const MemberStallRecovery& doubt_;
   Reservations reservations_;  // Invariant: at most limits::atomic_calls_max.
   // For each call whose reservation expired before its retry, that reservation's length. Cleared when full.
@@ -121,6 +139,7 @@ class Decider : Component {
   std::size_t queued_bytes_ = 0;
   SteadyMs noticed_at_{};  // When the queued callers were last told that they still wait.
   std::vector<Decision> answers_;
+  RememberedAnswers remembered_;
 };
 
 }  // namespace geolru::gossip

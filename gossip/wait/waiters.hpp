@@ -51,6 +51,8 @@ class WriteWaiters : Component {
   void on_message(Now now, Link& link, const Acknowledgements& message);
   /// Called when `writer` says that it is still working on the local call `id`.
   void on_prolonged(Now now, const Link& writer, CallId id);
+  /// See WriteConfirmations::note_unanswered().
+  void on_unanswered(const Link& link, SteadyMs since) { confirmations_.note_unanswered(link, since); }
   /// Called for each heartbeat from the peer, after `link.progress` has recorded its acknowledgements.
   void on_heartbeat(const Link& link);
   /// Called before a leaving peer's link closes. If this node relays the peer's writes, it sends the peer's

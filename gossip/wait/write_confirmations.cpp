@@ -31,7 +31,9 @@ std::optional<bool> WriteConfirmations::result_of(Now now, Hlc write, LinkId ask
     if (!is_awaited(*link, write, asker)) continue;
     // A neighbour that has the missed write, and only waits for its followers, serves again.
     if (link->progress.watermarks().find(store_.self()) >= missed_[*link]) {
-      if (!is_overdue) return std::nullopt;
+      const bool has_timed_out =
+          is_silent(*link) && now.steady - *unanswered_since_[*link] >= call_timeout(options_.fetch_timeout);
+      if (!is_overdue && !has_timed_out) return std::nullopt;
       if (write > caught_up_[*link]) missed_[*link] = write;
     }
     has_skipped = true;

@@ -35,6 +35,11 @@ class WriteConfirmations : Component {
     missed_[link] = {};
     caught_up_[link] = store_.clock().last();
   }
+  /// Called when a caller has given up a request that it sent at `since`, and writes by itself. The confirmation of that
+  /// write does not begin the neighbour's timeout again.
+  void note_unanswered(const Link& link, SteadyMs since) {
+    if (!is_silent(link)) unanswered_since_[link] = since;
+  }
   void note_late(Now now, Hlc write, LinkId asker);
   void add_to(Health& health, Now now) const;
 
@@ -48,6 +53,9 @@ class WriteConfirmations : Component {
   };
 
   [[nodiscard]] bool is_awaited(const Link& link, Hlc write, LinkId asker) const;
+  [[nodiscard]] bool is_silent(const Link& link) const {
+    return unanswered_since_[link] && !link.activity.was_heard_since(*unanswered_since_[link] + Ms{1});
+  }
   [[nodiscard]] EscapedLogText cause_of_delays(const Link& link) const;
 
   DeciderElection& election_;
@@ -55,6 +63,7 @@ class WriteConfirmations : Component {
   const NeighbourRedialer& relinks_;
   PerLink<Hlc> missed_{links_};     // The last write that the neighbour did not acknowledge in time.
   PerLink<Hlc> caught_up_{links_};  // The timeouts of the writes up to this one start no skipping.
+  PerLink<std::optional<SteadyMs>> unanswered_since_{links_};
   PerLink<Lateness> lateness_{links_};
   bool has_missed_joining_ = false;
   bool has_missed_relink_ = false;

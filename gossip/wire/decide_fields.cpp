@@ -54,6 +54,11 @@ void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   to.setExpires(static_cast<std::uint64_t>(operation.expires.value_or(WallMs{}).time_since_epoch().count()));
   to.setLargeBytes(from.large_bytes);
   to.setOffset(from.offset);
+  to.setHolds(from.manner.holds);
+  to.setIsImpatient(from.manner.is_impatient);
+  to.setNeedsNoValue(from.manner.needs_no_value);
+  to.setIsRepeated(from.is_repeated);
+  to.setAfter(from.after.raw);
   to.setHasLost(operation.lost.has_value());
   to.setLostAsOf(operation.lost.value_or(crdt::Version{}).as_of.raw);
   to.setLostOrigin(static_cast<std::uint64_t>(operation.lost.value_or(crdt::Version{}).origin));
@@ -94,7 +99,10 @@ ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const Deco
                            single_record(from.getRecords(), rules),
                            SteadyMs{Ms{static_cast<Ms::rep>(from.getDeadline())}},
                            from.getLargeBytes(),
-                           from.getOffset()};
+                           from.getOffset(),
+                           {from.getHolds(), from.getIsImpatient(), from.getNeedsNoValue()},
+                           from.getIsRepeated(),
+                           Hlc{from.getAfter()}};
   decoding::require(to.large_bytes == 0 ? to.offset == 0
                                         : decoding::is_large(to.large_bytes) && !operation.value.empty() &&
                                               to.offset + operation.value.size() <= to.large_bytes,

@@ -18,6 +18,11 @@ using crdt::Outcome;
 
 enum class Reach : std::uint8_t;
 
+/// What a call asks of its decider besides its operation. Each flag mirrors a member of geolru::EntryChange.
+struct Manner {
+  bool holds = false, is_impatient = false, needs_no_value = false;
+};
+
 /// The options of an atomic call, or of a follower's call. Most mirror a member of geolru::AtomicOptions.
 struct CallTerms {
   crdt::Ms timeout{250};
@@ -29,6 +34,7 @@ struct CallTerms {
   bool is_followed = false;
   bool is_update = false;     ///< The call writes the result of a follower's `update`. It is not sent.
   bool needs_member = false;  ///< Like `is_update`, this flag is not sent.
+  Manner manner = {};         ///< A follower does not send it either.
 };
 
 /// Counts who has acknowledged a write and all earlier writes of its origin: how many other regions, and how
@@ -73,7 +79,7 @@ struct Candidacy {
   bool is_cold = false;       ///< The sender has not received its share of the keys yet.
 };
 
-/// Asks a key's decider to execute an operation. It is never sent again unless it was answered.
+/// Asks a key's decider to execute an operation.
 template <typename Record>
 struct BasicDecideRequest {
   CallId id{};
@@ -87,6 +93,10 @@ struct BasicDecideRequest {
   /// A large value is sent in several requests. `large_bytes` is then its total size, and `operation.value`
   /// is the part that begins at `offset`. Otherwise `large_bytes` is zero.
   std::uint32_t large_bytes = 0, offset = 0;
+  Manner manner = {};
+  bool is_repeated =
+      false;             ///< An earlier request of the call has had no answer, and may have been executed.
+  crdt::Hlc after = {};  ///< If not zero, the write must get a later stamp.
 };
 using DecideRequest = BasicDecideRequest<crdt::Outgoing>;
 using ReceivedDecideRequest = BasicDecideRequest<crdt::Incoming>;
@@ -99,7 +109,8 @@ struct BasicDecideAnswer {
   /// At most one: the decider's record of the key. It has a value exactly if the key is present, unless it
   /// `is_held`: the call has then written the value, or has changed only the expiry of the caller's value.
   std::vector<Record> records = {};
-  /// The value that the operation removed, if it was an erase. Omitted if the value is large.
+  /// The value that the operation removed, if it was an erase. Omitted if the value is large, and empty if the
+  /// caller needs no value.
   std::optional<std::string_view> taken = std::nullopt;
   /// The attributes of a large or held value, which the answer omits because the caller already has it.
   std::string_view attributes = {};

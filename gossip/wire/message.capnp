@@ -486,6 +486,13 @@ struct DecideRequest {
   maxTtlMs @21 :UInt32;  # The caller's max_ttl, encoded like ttlMs; 0: that of the receiver.
   spelling @22 :UInt8;     # How `value` spells its number, if the change is an addition; see geolru/spelling.hpp.
   editedFields @23 :Data;  # The fields of a hash that are written or added to; see crdt/lineage/change.hpp.
+
+  # decide_messages.hpp explains the remaining fields.
+  holds @24 :Bool;
+  isImpatient @25 :Bool;
+  needsNoValue @26 :Bool;
+  isRepeated @27 :Bool;
+  after @28 :UInt64;
 }
 
 struct DecideAnswer {

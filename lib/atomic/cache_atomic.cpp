@@ -89,6 +89,9 @@ gossip::CallRequest swap_request(Core& core, std::string_view key, const std::op
                     .keeps_expiry = change.keeps_ttl,
                     .is_save = change.is_save},
                    options);
+  request.terms.manner = {change.holds, change.is_impatient, change.needs_no_value};
+  // No entry has this identity, so even a decider of release 0.9 reserves the key, though only briefly.
+  if (change.holds) request.operation.seen = 1;
   if (change.edited_fields.size() <= crdt::limits::whole_value_bytes_max)
     request.operation.edited_fields = change.edited_fields;
   const bool copies_tags = change.kind == EntryChange::Kind::set && change.keeps_tags && entry != nullptr;
@@ -136,7 +139,10 @@ Decided Cache::Impl::to_decided(const gossip::Decision& decision) {
 }
 
 Swapped Cache::Impl::to_swapped(gossip::Decision decision) {
-  Swapped swapped{.outcome = outcome_of(decision), .token = token_of(decision.stamp)};
+  Swapped swapped{.outcome = outcome_of(decision),
+                  .token = token_of(decision.stamp),
+                  .is_conflict = decision.outcome == crdt::Outcome::conflict,
+                  .has_erased = static_cast<bool>(decision.taken)};
   if (decision.outcome == crdt::Outcome::kept) swapped.outcome = Decided::Outcome::written;
   if (decision.outcome == crdt::Outcome::conflict && !decision.was_alone)
     swapped.turn = std::to_underlying(decision.id);

@@ -51,7 +51,8 @@ struct AtomicOptions {
 
   /// If true, this node executes the call itself when the key's decider (the node that executes its atomic
   /// calls) does not answer in time. The call is then atomic on this node only, and may be lost or take
-  /// effect twice. The outcome is still `unreachable` if the key has a value that cannot be fetched.
+  /// effect twice. After a lost link, the call is repeated, and a decider that has executed it only answers again.
+  /// The outcome is still `unreachable` if the key has a value that cannot be fetched.
   ///
   /// Set `timeout` to at least 4 s, or one frozen node can let two callers win. Leave this off for locks on
   /// followers: without a member, `add` would report success and store nothing.
@@ -148,12 +149,24 @@ struct EntryChange {
   /// For `erase` under `Options::session_keys`: the erase is no logout, so the key may be set again at once.
   bool is_save = false;
   std::int64_t amount = 0;
-  /// For `expire` and `increment`: the change applies to whatever entry the key has, so it never conflicts.
+  /// The change applies to whatever entry the key has, so it never conflicts.
   /// If `Cache::expire` or `Cache::increment` would decline, so does the swap, and it sets no `Swapped::turn`.
   bool is_unconditional = false;
   /// For the server's hashes: a hash that names the fields which the change writes or adds to, in the order of `value`.
   /// The content "+" marks an addition. With `SetOptions::is_hash`, an `erase` removes only the fields that it has seen.
   std::string_view edited_fields = {};
+
+  // The remaining members serve the server's commands, and need a member of a cluster.
+
+  /// For `keep`: the result is a conflict with the key's entry, and its `turn` holds the key for up to 1 s. A swap of that
+  /// entry with this turn ends the hold. It merges with the changes that other regions have made meanwhile. If a set or an
+  /// erase has come in between, it is `declined` without a conflict.
+  bool holds = false;
+  /// The swap is `declined` if the key is reserved for another call, and `unreachable` if its decider is silent.
+  bool is_impatient = false;
+  /// The swap is `unreachable` if it would have to fetch the key's value. If the decider does not answer such an
+  /// unconditional erase, this node erases the key, as of the time of the request.
+  bool needs_no_value = false;
 };
 
 /// The result of `Cache::swap`.
@@ -165,6 +178,9 @@ struct Swapped {
   /// A ticket for the retry after a conflict; pass it as `EntryChange::turn`. So that no caller starves,
   /// other atomic calls on the key wait until that retry arrives, for up to about 50 ms.
   std::uint64_t turn = 0;
+  bool is_conflict =
+      false;  ///< The swap is `declined` because the key does not have the entry that the caller saw.
+  bool has_erased = false;  ///< The swap has removed an entry.
 };
 
 /// Receives true if every live neighbour has applied the write, and false if one was skipped.

@@ -735,6 +735,12 @@ class GEOLRU_API Cache {
   /// Meanwhile it may lack confirmed writes. Checked fetches and atomic calls wait by themselves. Takes no lock.
   [[nodiscard]] bool has_stalled() const;
 
+  /// Returns true while a member or follower of release 0.9 may belong to the cluster. Takes no lock.
+  [[nodiscard]] bool has_old_nodes() const;
+
+  /// Returns true for a local cache, and for a member without links that is not joining. Takes no lock.
+  [[nodiscard]] bool is_alone() const;
+
   /// Returns whether the caller may reuse an object that it decoded from `entry`, which must come from this
   /// cache. That is so if `get` would return the same entry, and the entry is not about to expire or need a
   /// refresh. If the result is true, the call counts a hit and marks the entry as used. If it is false, the

@@ -243,6 +243,7 @@ inline std::vector<Message> all() {
       attributed_chunk(),
       counter_records(),
       DecideRequest{.operation = {.key = "k", .spelling = Spelling::pickle, .edited_fields = "names"}},
+      DecideRequest{.manner = {true, true, true}, .is_repeated = true, .after = hlc(3)},
       DecideAnswer{.lineage = "of a held value"},
       Records{},
       Heartbeat{.stream = 8,
@@ -409,8 +410,9 @@ inline Message resend(const Received& received) {
           return Repetition{message.id, message.deadline, resend(message.records), message.sent_to};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideRequest>) {
           return DecideRequest{
-              message.id,       message.operation,   message.confirms, resend(message.records),
-              message.deadline, message.large_bytes, message.offset};
+              message.id,          message.operation,   message.confirms, resend(message.records),
+              message.deadline,    message.large_bytes, message.offset,   message.manner,
+              message.is_repeated, message.after};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideAnswer>) {
           return DecideAnswer{
               message.id,    message.outcome,    message.is_confirming, resend(message.records),
