@@ -67,7 +67,10 @@ bool Failover::on_tick(const Cache& cache, std::chrono::milliseconds now, bool i
   if (!std::ranges::includes(neighbours_, before)) {
     publish_at_.insert(now + publication_delay);
     repeat_at_.insert(now + repetition_delay);
-    if (neighbours_.empty()) ++outages_;
+    const auto may_serve_on = [&](const Member& member) {
+      return before.contains(member.origin) && member.state != MemberState::left && !member.stands_aside;
+    };
+    if (neighbours_.empty() && std::ranges::any_of(cache.members(), may_serve_on)) ++outages_;
   }
   const auto is_due = [&](std::chrono::milliseconds due) { return due <= now; };
   const bool repeats = std::erase_if(repeat_at_, is_due) != 0 && !neighbours_.empty();

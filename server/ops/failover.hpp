@@ -1,4 +1,5 @@
-// server/ops/failover.hpp – tells Sentinel's clients to use this server when a neighbour has gone. Loop-bound.
+// server/ops/failover.hpp – notices when clients may have moved to another server, and tells Sentinel's clients to use this
+// one when a neighbour has gone. Loop-bound.
 #pragma once
 
 #include <chrono>
@@ -26,10 +27,10 @@ namespace geolru::server {
 /// publishes too, for the clients on its side. The servers that still have a neighbour then have the last word.
 class Failover {
  public:
-  /// Called a few times a second if `sentinel_name` is set. Returns true if a publication is due.
+  /// Called a few times a second once the server has known another member, or if it has a `sentinel_name`. Returns true if a publication is due.
   [[nodiscard]] bool on_tick(const Cache& cache, std::chrono::milliseconds now, bool is_stopping);
-  /// Counts the outages in which Sentinel's clients may have moved to another server: the stalls of the event loop,
-  /// and the losses of the last neighbour.
+  /// Counts the outages in which clients may have moved to another server: the stalls of the event loop,
+  /// and the losses of the last neighbour, unless that has left or stands aside.
   [[nodiscard]] std::uint64_t outages();
   /// Returns the outages that lay before a connection that is accepted now, which may have waited through a stall.
   [[nodiscard]] std::uint64_t outages_before_connection();
@@ -37,7 +38,7 @@ class Failover {
  private:
   using Clock = std::chrono::steady_clock;
 
-  std::optional<Clock::time_point> ticked_at_;  // Unset without `sentinel_name`.
+  std::optional<Clock::time_point> ticked_at_;  // Unset on a server that is alone.
   Clock::time_point resumed_at_{};
   std::uint64_t outages_ = 0;
   std::set<std::string> neighbours_;

@@ -131,8 +131,9 @@ def test_a_client_goes_on_through_a_kill_and_a_rolling_restart(world, name, is_s
         assert sums == ["1", "2", "3", "4", "5"]
 
 
-def test_a_server_that_resumes_drops_only_the_sets_that_clients_gave_up(world):
-    frozen, other = world.start_region(2, *NAMED)
+@pytest.mark.parametrize("flags", [NAMED, ()])
+def test_a_server_that_resumes_drops_only_the_sets_that_clients_gave_up(world, flags):
+    frozen, other = world.start_region(2, *flags)
     leaving, patient, moved = frozen.connect(3), frozen.connect(3), other.connect()
     assert moved("SET", "row", "old") == "OK"
     with frozen.frozen():
