@@ -21,6 +21,7 @@ server_scripts_dep = declare_dependency(dependencies : [server_lua_dep, openssl_
 
 server_sources = files(
   'base/log.cpp',
+  'base/refused_commands.cpp',
   'commands/client.cpp',
   'commands/cluster.cpp',
   'commands/command_stats.cpp',
@@ -55,8 +56,11 @@ server_sources = files(
   'ops/status.cpp',
   'ops/systemd.cpp',
   'resp/parser.cpp',
+  'handler/commit.cpp',
   'handler/decision.cpp',
   'handler/fetches.cpp',
+  'handler/holds.cpp',
+  'handler/key_group.cpp',
   'handler/node.cpp',
   'handler/overlapped_commands.cpp',
   'handler/pipeline.cpp',
@@ -64,6 +68,7 @@ server_sources = files(
   'handler/client_handler.cpp',
   'handler/client_handler_batches.cpp',
   'handler/client_handler_pushes.cpp',
+  'handler/client_handler_runs.cpp',
   'handler/transaction_steps.cpp',
   'handler/stopwatch.cpp',
 )

@@ -4,6 +4,8 @@
 #include <atomic>
 #include <cstdint>
 
+#include "server/base/refused_commands.hpp"
+
 namespace geolru::server {
 
 /// A number that the loop changes and any thread may read.
@@ -33,6 +35,7 @@ struct Metrics {
   Metric bytes_sent;
   Metric hits;    ///< Keys for which a command returned a value, from this node or another.
   Metric misses;  ///< Keys for which it returned none.
+  RefusedCommands refused_commands;
 };
 
 }  // namespace geolru::server

@@ -96,7 +96,8 @@ void wait_for_regions(Call& call) {
 void report_status(Call& call) {
   const Options& options = call.server.settings.cache;
   const std::optional<std::string> url = worker_url(call.server.cache, options);
-  call.reply.text(status_text(call.server.cache, options) + (url ? "\nWorkers use " + *url + '\n' : ""));
+  call.reply.text(status_text(call.server.cache, options, call.server.metrics) +
+                  (url ? "\nWorkers use " + *url + '\n' : ""));
 }
 
 void list_members(Call& call) {

@@ -128,7 +128,7 @@ void add_activity(InfoText& info, const Services& server, const Stats& stats) {
   }
 }
 
-void add_commands(InfoText& info, CommandStats& stats) {
+void add_commands(InfoText& info, CommandStats& stats, const Metrics& metrics) {
   if (info.section("Commandstats", false)) {
     for (const Command& command : all_commands()) {
       const auto& [calls, rejected, failed, time] = stats.of(command);
@@ -144,6 +144,10 @@ void add_commands(InfoText& info, CommandStats& stats) {
   if (info.section("Errorstats")) {
     for (const auto& [code, count] : stats.errors())
       info.field("errorstat_" + code, "count=" + std::to_string(count));
+  }
+  if (info.section("Refusedstats")) {
+    for (const auto& [name, count] : metrics.refused_commands.counts())
+      info.field("refusedstat_" + name, "count=" + std::to_string(count));
   }
 }
 
@@ -177,7 +181,7 @@ void server_info(Call& call) {
   const Stats stats = call.server.cache.stats();
   add_process(info, call.server, stats);
   add_activity(info, call.server, stats);
-  add_commands(info, call.server.command_stats);
+  add_commands(info, call.server.command_stats, call.server.metrics);
   call.reply.text(info.text());
 }
 

@@ -17,9 +17,10 @@ void del(Call& call) {
   std::size_t count = 0;
   for (std::size_t i = 0; i < call.keys.size(); ++i) {
     Draft& draft = call.draft(i);
-    const bool is_untouched = draft.change() == Draft::Change::none && !draft.is_hidden() && !call.is_nested;
+    const bool is_untouched = draft.change() == Draft::Change::none && !draft.is_hidden() && !draft.is_read();
     const KeyPresence presence = call.server.cache.presence(call.keys[i]);
-    const bool is_known = is_untouched && presence != KeyPresence::unknown;
+    const bool is_known = is_untouched && (call.is_nested ? presence == KeyPresence::elsewhere
+                                                          : presence != KeyPresence::unknown);
     count += is_known ? presence != KeyPresence::absent : draft.exists();
     draft.erase();
   }
@@ -151,6 +152,7 @@ void copy(Call& call) {
   const std::string key = database_prefix(static_cast<unsigned>(database)).append(words[2]);
   if (key == call.keys[0]) throw CommandError{"ERR source and destination objects are the same"};
   Draft& to = call.drafts.at(key, !may_replace);
+  if (!may_replace) to.note_read();
   const bool is_copied = call.draft().exists() && (may_replace || !to.exists());
   if (is_copied) copy_first_key(call, to);
   call.reply.integer(is_copied);
@@ -174,8 +176,8 @@ void flush(Call& call, std::string_view name, std::optional<unsigned> database) 
   if (words.size() > 2 || (words.size() == 2 && !is_word(words[1], "sync") && !is_word(words[1], "async")))
     throw CommandError{syntax_error};
   if (!call.server.settings.allow_flush)
-    throw CommandError{
-        "ERR FLUSHDB and FLUSHALL are disabled (allow_flush), because they reach every region"};
+    refuse_disabled(call,
+                    "ERR FLUSHDB and FLUSHALL are disabled (allow_flush), because they reach every region");
   call.server.keyspace.flush(call.client, database);
   const Client& client = call.client;
   call.server.flush_log.add(std::string{name} + " by client " + std::to_string(client.id) + " (" +
@@ -204,9 +206,9 @@ std::vector<Command> key_commands() {
       changing("expireat", -3, expire<seconds_unit, Base::epoch>),
       changing("pexpireat", -3, expire<milliseconds_unit, Base::epoch>),
       changing("persist", 2, persist),
-      {"rename", 3, rename, Command::writes | Command::takes_first_key, two_keys, Need::rewrite},
-      {"renamenx", 3, renamenx, Command::writes | Command::adds_other_key, two_keys, Need::rewrite},
-      {"copy", -3, copy, Command::writes | Command::adds_other_key, two_keys, Need::rewrite},
+      {"rename", 3, rename, Command::writes, two_keys, Need::rewrite},
+      {"renamenx", 3, renamenx, Command::writes, two_keys, Need::rewrite},
+      {"copy", -3, copy, Command::writes, two_keys, Need::rewrite},
       {"memory", -2},
       {"memory|help", 2, list_subcommands},
       {"memory|usage", -3, memory_usage, Command::reads, {2, 2, 1}, Need::look},

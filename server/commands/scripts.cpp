@@ -12,7 +12,7 @@ namespace {
 
 Interpreter& interpreter_of(Call& call) {
   const Settings& settings = call.server.settings;
-  if (!settings.allow_scripts) throw CommandError{"ERR scripts are disabled (allow_scripts)"};
+  if (!settings.allow_scripts) refuse_disabled(call, "ERR scripts are disabled (allow_scripts)");
   if (!call.server.interpreter)
     call.server.interpreter.emplace(ScriptLimits{.memory_bytes = settings.max_script_bytes,
                                                  .time = settings.script_timeout,
@@ -48,8 +48,10 @@ class ScriptCommands {
  private:
   [[nodiscard]] const Command& allowed_command(Arguments words) const {
     const Command* const command = find_command(words);
-    if (command == nullptr)
+    if (command == nullptr) {
+      count_unknown(script_.server.metrics, words);
       throw CommandError{"ERR Unknown Redis command called from script" + why_missing(words[0])};
+    }
     if (!command->accepts(words.size()))
       throw CommandError{"ERR Wrong number of args calling Redis command from script"};
     const bool has_keys = command->keys.first != 0 && !command->has(Command::runs_script);

@@ -68,10 +68,17 @@ std::vector<Command>& command_table() {
 }  // namespace
 
 Draft& Call::draft(std::size_t index) {
-  return drafts.at(keys[index], command.need_of(arguments) > (is_nested ? Need::nothing : Need::presence));
+  const Need need = command.need_of(arguments);
+  Draft& found = drafts.at(keys[index], need > (is_nested ? Need::nothing : Need::presence));
+  if (need > Need::presence) found.note_read();
+  return found;
 }
 
 bool is_erase(const Command& command) { return command.name == "del" || command.name == "unlink"; }
+
+bool sets_expiry(const Command& command) {
+  return command.name.ends_with("expire") || command.name.ends_with("expireat");
+}
 
 bool is_listing(const Command& command) { return command.has(Command::reads) && command.keys.first == 0; }
 
@@ -166,11 +173,23 @@ std::string wrong_arity(const Command& command) {
   return "ERR wrong number of arguments for '" + std::string{command.name} + "' command";
 }
 
+void refuse_disabled(const Call& call, const char* error) {
+  call.server.metrics.refused_commands.add(call.command.name);
+  throw CommandError{error};
+}
+
+void count_unknown(Metrics& metrics, Arguments arguments) {
+  std::string name = excerpt(arguments[0]);
+  if (arguments.size() > 1 && has_subcommands(name)) name += '|' + excerpt(arguments[1]);
+  metrics.refused_commands.add_unknown(text::lower(name));
+}
+
 void require_conditional_writes(const Call& call) {
   if (!call.server.settings.allow_conditional)
-    throw CommandError{
+    refuse_disabled(
+        call,
         "ERR conditional writes and counters are disabled (allow_conditional), because they are atomic "
-        "within one region only"};
+        "within one region only");
 }
 
 void check_not_reserved(std::string_view key, unsigned database) {

@@ -60,13 +60,11 @@ struct Command {
     while_subscribed = 32,  ///< Allowed for a RESP2 client that has subscribed.
     has_set_options = 64,   ///< Needs nothing without one of the options NX, XX, GET and KEEPTTL.
     runs_script = 128,
-    in_scripts = 256,        ///< Scripts may call it although it has no keys.
-    increments = 512,        ///< Only calls `Draft::add`, and replies with the sum.
-    takes_first_key = 1024,  ///< Has several keys, but the decider of the first must agree to its change.
-    adds_other_key = 2048,   ///< The same for the key that gets the value of the first.
-    needs_value = 4096,      ///< Does nothing to an absent key.
-    returns_value = 8192,    ///< Writes, and always replies with the key's value.
-    returns_float = 16384,   ///< Replies with a number that may have thousands of digits.
+    in_scripts = 256,      ///< Scripts may call it although it has no keys.
+    increments = 512,      ///< Only calls `Draft::add`, and replies with the sum.
+    needs_value = 1024,    ///< Does nothing to an absent key.
+    returns_value = 2048,  ///< Writes, and always replies with the key's value.
+    returns_float = 4096,  ///< Replies with a number that may have thousands of digits.
   };
 
   std::string_view name;  ///< In lower case. A subcommand is named like "client|id".
@@ -86,6 +84,8 @@ struct Command {
 };
 
 [[nodiscard]] bool is_erase(const Command& command);
+/// Returns true for EXPIRE and its variants.
+[[nodiscard]] bool sets_expiry(const Command& command);
 /// Returns true for the commands that read keys without naming them, such as KEYS and DBSIZE.
 [[nodiscard]] bool is_listing(const Command& command);
 [[nodiscard]] bool may_store(const Command& command);
@@ -145,6 +145,10 @@ inline constexpr const char* syntax_error = "ERR syntax error";
 /// Returns as much of an argument as Redis quotes in an error.
 [[nodiscard]] std::string excerpt(std::string_view argument, std::size_t bytes_max = 128);
 
+/// Counts the command as refused, and throws `error`.
+[[noreturn]] void refuse_disabled(const Call& call, const char* error);
+/// Counts a command that the server lacks.
+void count_unknown(Metrics& metrics, Arguments arguments);
 /// Throws if `allow_conditional` is off.
 void require_conditional_writes(const Call& call);
 

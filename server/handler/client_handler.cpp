@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <ranges>
 
 #include "server/base/databases.hpp"
 #include "server/commands/table.hpp"
@@ -39,25 +40,6 @@ bool uses_keys(const Command* command) { return command != nullptr && uses_keys(
 /// Invalidations run even while the node is loading, because a client that cannot reach another server would lose them.
 bool invalidates(const Command& command) {
   return is_erase(command) || command.name == "geolru.erasetag" || command.name.starts_with("flush");
-}
-
-/// Returns the key whose decider must agree to the command's drafts, if there is one.
-std::optional<std::string_view> decided_key(Call& call) {
-  const DraftsByKey& drafts = call.drafts.all();
-  if (drafts.empty() || call.command.need_of(call.arguments) != Need::rewrite) return std::nullopt;
-  if (const auto first = call.drafts.first_written()) return first;
-  if (call.command.has(Command::takes_first_key)) return call.keys[0];
-  if (call.command.has(Command::adds_other_key)) {
-    const auto added = std::ranges::find_if(drafts, [&](const auto& each) {
-      return each.first != call.keys[0] && each.second.change() != Draft::Change::none;
-    });
-    return added != drafts.end() ? std::optional<std::string_view>{added->first} : std::nullopt;
-  }
-  // A plain set of a session could be dropped.
-  const auto decided = std::ranges::find_if(drafts, [&](const auto& each) {
-    return drafts.size() == 1 || (each.second.is_add() && call.server.keyspace.is_session(each.first));
-  });
-  return decided != drafts.end() ? std::optional<std::string_view>{decided->first} : std::nullopt;
 }
 
 }  // namespace
@@ -112,7 +94,7 @@ std::size_t ClientHandler::serve(std::string_view input, Buffer& out) {
     if (!invalidations_.empty() && !is_mid_array_ && !fetches_.is_mid_read() && !overlap_.is_under_way())
       out.append(std::exchange(invalidations_, {}).view());
     const bool owned_keys = owns_keys();
-    const bool may_serve = !is_waiting() && (!is_stopped_ || is_queued || decision_.is_proposed());
+    const bool may_serve = !is_waiting() && (!is_stopped_ || is_queued || is_committing());
     const std::string_view requests = is_queued ? executing_.view() : input_;
     if (!may_serve || requests.empty()) break;
     stopwatch_.attempt(now);
@@ -129,9 +111,8 @@ std::size_t ClientHandler::serve(std::string_view input, Buffer& out) {
     if (is_queued && executing_.empty()) {
       client.overrides_caching = false;
       last_writes_ = {};
-      steps_ = {};
-      for (const std::string& key : client.seen.end())
-        node_.keyspace.note_write(client, node_.cache.erase(key), key);
+      steps_.clear();
+      for (const std::string& key : client.seen.end()) node_.keyspace.erase(client, key);
     }
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
     has_more_ = out.size() >= output_bytes_per_call || ((is_queued || !input_.empty()) && now >= until);
@@ -142,7 +123,7 @@ std::size_t ClientHandler::serve(std::string_view input, Buffer& out) {
   }
   if (!is_executing_transaction()) stopwatch_.end_transaction(now);
   if (has_more_) replies_.end_lingering();
-  replies_.pass(out, overlap_.is_under_way() || decision_.is_under_way());
+  replies_.pass(out, is_writing());
   stopwatch_.on_passed(now, replies_.size() != 0);
   const std::size_t consumed = input.size() - std::exchange(input_, {}).size();
   if (consumed != 0) client.active_at = node_.now;
@@ -168,23 +149,25 @@ std::size_t ClientHandler::serve_next(std::string_view input, Buffer& out) {
 
   node_.workspace.keys.clear();
   if (client.database != 0) node_.workspace.prefixed_keys.clear();
+  const bool has_begun = is_committing() || holds_.is_active();
   const bool may_batch =
-      client.is_authenticated && !client.has_given_up && !transaction && !node_.is_loading();
+      client.is_authenticated && !client.has_given_up && !transaction && !node_.is_loading() && !has_begun;
   const bool may_run = may_batch && !client.only_listens();
-  step_ = is_executing_transaction() && (may_run || decision_.is_proposed()) ? steps_.advance_to(position())
-                                                                             : nullptr;
+  step_ = is_executing_transaction() && (may_run || has_begun)
+              ? steps_.advance_to(position(), input, has_begun)
+              : nullptr;
   if (may_batch && !client.overrides_caching && !client.is_subscribed() &&
-      (step_ == nullptr || step_->is_plain_set) && (!node_.locks.has_owners() || fetches_.is_mid_read())) {
-    if (is_plain_get(request) && can_read_strings() && !node_.withholds) return serve_reads(input, out);
+      (step_ == nullptr || step_->is_plain_set)) {
+    if (may_batch_read() && can_read_strings() && !node_.withholds) return serve_reads(input, out);
     const std::size_t end =
-        is_executing_transaction() ? steps_.end_of_plain_sets() - position() : input.size();
+        is_executing_transaction() ? steps_.end_of_plain_sets(position()) - position() : input.size();
     if (const std::size_t size = serve_writes(input.substr(0, end), out); size != 0) return size;
   }
   if (may_run && !fetches_.is_mid_read()) {
     if (const std::size_t size = serve_rewrites(input); size != 0 || is_held_) return size;
   }
   if (step_ != nullptr) return serve_step(out);
-  if (!dispatch(request, out)) return 0;
+  if (!(has_begun ? run(*find_command(request.arguments), request, out) : dispatch(request, out))) return 0;
   if (!transaction && !is_executing_transaction() && client.last_command != "client|caching")
     client.overrides_caching = false;
   node_.metrics.commands.add();
@@ -192,11 +175,14 @@ std::size_t ClientHandler::serve_next(std::string_view input, Buffer& out) {
 }
 
 std::size_t ClientHandler::serve_step(Buffer& out) {
-  const Request request{.arguments = {{}, step_->key}, .size = step_->end - step_->begin};
+  Request request{.arguments = {{}}, .size = step_->end - step_->begin};
+  step_->group ? request.arguments.append_range(step_->group->keys() | std::views::keys)
+               : request.arguments.push_back(step_->key);
   if (!run(step_->whole, request, out)) return 0;
   // Under NOLOOP, the step's write has silently ended the tracking that the step's reads need.
-  if (client.skips_own_writes && client.tracks_reads() && step_->reads != 0)
-    node_.tracking.on_read(stored_key(step_->key), client.id);
+  if (client.skips_own_writes && client.tracks_reads() && step_->reads != 0) {
+    for (const std::string_view key : node_.workspace.keys) node_.tracking.on_read(key, client.id);
+  }
   for (const auto& [command, error] : steps_.finish()) {
     if (!error.empty()) node_.count_error(command, error);
     client.last_command = command->name;
@@ -235,6 +221,7 @@ bool ClientHandler::dispatch(const Request& request, Buffer& out) {
   const Command* const command = find_command(arguments);
   client.last_command = command != nullptr ? command->name : "NULL";
   if (const std::string refusal = why_refused(command, arguments, client); !refusal.empty()) {
+    if (command == nullptr && client.is_authenticated) count_unknown(node_.metrics, arguments);
     reject(command, refusal, reply);
   } else if (node_.holds_commands() && uses_keys(*command)) {
     is_held_ = true;
@@ -246,13 +233,15 @@ bool ClientHandler::dispatch(const Request& request, Buffer& out) {
   } else if (transaction && !command->has(Command::never_queued)) {
     const std::size_t begin = transaction->requests.size();
     Reply{transaction->requests, client.protocol}.bulks(arguments);
-    steps_.add(*command, request, begin, transaction->requests.size());
     ++transaction->count;
+    bool follows_write = false;
     command->keys.for_each(arguments, [&, &queued = *transaction](std::string_view key) {
       const auto [last_write, is_new] = queued.last_writes.try_emplace(std::hash<std::string_view>{}(key));
       queued.repeats_key = queued.repeats_key || !is_new;
+      follows_write = last_write->second != 0;
       if (may_create(*command, arguments)) last_write->second = queued.requests.size();
     });
+    steps_.add(*command, request, begin, transaction->requests.size(), follows_write);
     reply.status("QUEUED");
   } else {
     return run(*command, request, out);
@@ -276,7 +265,7 @@ bool ClientHandler::may_release_lock(const Command& command, const Request& requ
 bool ClientHandler::run(const Command& command, const Request& request, Buffer& out) {
   // A listing asks the neighbours too, which would list the keys that this client has just flushed.
   const bool awaits_writes = is_listing(command) || may_release_lock(command, request);
-  if (awaits_writes && !replies_.confirm_all(out)) return false;
+  if (awaits_writes && !is_committing() && !replies_.confirm_all(out)) return false;
   const std::size_t size_before = out.size();
   try {
     collect_keys(command, request.arguments);
@@ -288,6 +277,7 @@ bool ClientHandler::run(const Command& command, const Request& request, Buffer& 
     Reply reply{out, client.protocol};
     step_ != nullptr ? steps_.fail(error_text(problem), executing_.view(), reply)
                      : reply.error(error_text(problem));
+    if (step_ != nullptr && steps_.answered_bytes() == request.size) holds_.erase_anyway();
   }
   if (step_ == nullptr) {
     if (const std::string_view reply = out.view().substr(size_before); reply.starts_with('-'))
@@ -299,119 +289,9 @@ bool ClientHandler::run(const Command& command, const Request& request, Buffer& 
   node_.metrics.misses.add(std::exchange(reads_.misses, 0));
   fetches_.drop_strings();
   decision_.end_request();
-  return true;
-}
-
-bool ClientHandler::execute(Call& call) {
-  if (step_ != nullptr) return steps_.run(call, executing_.view());
-  call.command.handler(call);
-  return true;
-}
-
-bool ClientHandler::run_when_gathered(const Command& command, const Request& request, Buffer& out) {
-  const Arguments keys = node_.workspace.keys;
-  const Pipeline rest = pipeline_behind(request.size);
-  for (const std::size_t size_before = out.size();; out.truncate(size_before)) {
-    if (decision_.is_proposed() && decision_.conclude(out)) return true;
-    const auto is_locked = [&](std::string_view key) { return holds_back(key, KeyLocks::Access::plain); };
-    if (node_.locks.has_owners() && std::ranges::any_of(keys, is_locked)) return false;
-    Drafts drafts{fetches_, node_.keyspace.rules(), &client.seen};
-    Call call{node_.services,        *this, client, command, request.arguments, keys, drafts, out,
-              {out, client.protocol}};
-    Need need = command.need_of(request.arguments);
-    if (step_ != nullptr && step_->overwrites_first && !fetches_.is_mid_read())
-      need = std::min(need, Need::presence);
-    if (command.has(Command::reads_strings) && can_read_strings()) {
-      call.strings = fetches_.read_strings(keys, rest);
-      if (!call.strings) return false;
-    } else if (!fetches_.gather(keys, need, rest)) {
-      return false;
-    }
-    if (!may_join_batch(call)) {
-      if (!execute(call)) continue;
-    } else if (node_.batches.holds_back(client.id, keys[0])) {
-      fetches_.on_waiting();
-      is_held_ = true;
-      return false;
-    } else if (!run_in_batch(call)) {
-      continue;
-    }
-    reads_ = drafts.reads();
-    if (sets_aside_expired(drafts.all())) continue;
-    const std::optional<std::string_view> key = decided_key(call);
-    const std::size_t request_end = step_ != nullptr ? steps_.answered_bytes() : request.size;
-    for (auto& [each, draft] : drafts.all()) {
-      if (draft.change() != Draft::Change::erased || !is_saved_later(each, request_end)) continue;
-      key ? draft.erase(true) : draft.hide();  // An atomic erase cannot be put off.
-    }
-    if (holds_back(drafts.all(), key.has_value())) {
-      out.truncate(size_before);
-      return false;
-    }
-    if (!drafts.unfetched().empty()) {
-      // The command read keys that were not fetched, so it must run again after a fetch. Locks the keys that
-      // it has used, because a script may have computed the names of the unfetched keys from their values.
-      for (const auto& [each, draft] : drafts.all()) node_.locks.own(client.id, each);
-      fetches_.gather_also(drafts.unfetched(), key);
-      continue;
-    }
-    Keyspace::check_keys(drafts.all());
-    if (!key) {
-      for (const auto& [each, draft] : drafts.all()) {
-        node_.keyspace.commit(client, each, draft);
-        client.seen.note(each, draft);
-      }
-      return true;
-    }
-    decision_.propose({.key = std::string{*key},
-                       .drafts = std::move(drafts.all()),
-                       .reply = std::string{out.view().substr(size_before)},
-                       .is_last = rest.queued.empty() && rest.input.empty(),
-                       .is_batched = may_join_batch(call)});
-    if (waits_.is_waiting()) {
-      out.truncate(size_before);
-      return false;
-    }
-  }
-}
-
-/// Returns true if the key is a session that the running transaction may create again after the request that
-/// ends at `request_end` of its remaining bytes.
-bool ClientHandler::is_saved_later(std::string_view key, std::size_t request_end) const {
-  const auto last_write = last_writes_.find(std::hash<std::string_view>{}(client_key(key)));
-  return last_write != last_writes_.end() && last_write->second > position() + request_end &&
-         node_.keyspace.is_session(key);
-}
-
-/// Returns true if the command has erased an expired key or given it a new expiry. The command must then run
-/// again, and find that key absent.
-bool ClientHandler::sets_aside_expired(const DraftsByKey& drafts) {
-  bool has_any = false;
-  for (const auto& [key, draft] : drafts) {
-    if (!draft.is_pretended() || draft.keeps_expiry()) continue;
-    client.seen.set_aside(key);
-    has_any = true;
-  }
-  return has_any;
-}
-
-/// Returns true if the command must wait for other clients' decisions, and then run again.
-bool ClientHandler::holds_back(const DraftsByKey& drafts, bool is_proposal) {
-  using Access = KeyLocks::Access;
-  const Access to_write = drafts.size() > 1 ? Access::exclusive
-                          : is_proposal     ? Access::proposal
-                                            : Access::plain;
-  return std::ranges::any_of(drafts, [&](const auto& each) {
-    return holds_back(each.first, each.second.change() != Draft::Change::none ? to_write : Access::plain);
-  });
-}
-
-bool ClientHandler::holds_back(std::string_view key, KeyLocks::Access access) {
-  if (node_.locks.allows(client.id, key, access)) return false;
-  node_.locks.enqueue(client.id, key, access);
+  commit_.end_request();
+  holds_.release();
   node_.locks.release(client.id);
-  fetches_.on_waiting();
-  is_held_ = true;
   return true;
 }
 

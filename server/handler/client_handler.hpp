@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "server/commands/caller.hpp"
+#include "server/handler/commit.hpp"
 #include "server/handler/decision.hpp"
 #include "server/handler/fetches.hpp"
 #include "server/handler/node.hpp"
@@ -49,9 +50,7 @@ class ClientHandler final : public Caller {
   /// From now on, `serve` begins no further request. It still finishes and answers those that it has begun.
   void stop() { is_stopped_ = true; }
   /// Returns whether a command has been executed, or may have been, and `serve` has yet to pass its reply on.
-  [[nodiscard]] bool owes_replies() const {
-    return is_unfinished() || decision_.is_proposed() || reply_bytes() != 0;
-  }
+  [[nodiscard]] bool owes_replies() const { return is_unfinished() || is_committing() || reply_bytes() != 0; }
 
   /// The connection should be closed once the output is sent.
   [[nodiscard]] bool has_ended() const { return has_ended_ && replies_.size() == 0; }
@@ -64,7 +63,7 @@ class ClientHandler final : public Caller {
   [[nodiscard]] bool owns_keys() const { return node_.locks.is_owner(client.id); }
   /// Returns whether a transaction or commit is running, which must finish even if the client has left.
   [[nodiscard]] bool is_unfinished() const {
-    return (is_executing_transaction() && !has_ended_) || decision_.is_under_way() || overlap_.is_under_way();
+    return (is_executing_transaction() && !has_ended_) || is_writing() || holds_.is_asking();
   }
   /// Called when the client has closed its sending side. It may still read its replies.
   void on_input_ended();
@@ -121,10 +120,17 @@ class ClientHandler final : public Caller {
   bool run(const Command& command, const Request& request, Buffer& out);
   bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
 
+  bool write_last_keys(Buffer& out);
+  bool gather(Call& call, const Pipeline& rest);
+
+  [[nodiscard]] Holds::Progress acquire_holds();
+  void want_holds(Arguments keys);
+  void commit(Call& call, const Pipeline& rest, std::size_t reply_begin);
   /// Runs the command or the current step on the drafts. Returns false if it must run again.
   [[nodiscard]] bool execute(Call& call);
   [[nodiscard]] bool may_overlap(const Command& command, std::string_view key, std::size_t begin,
                                  std::size_t end);
+  [[nodiscard]] bool may_batch_read();
   [[nodiscard]] bool may_join_batch(const Call& call) const;
   [[nodiscard]] bool run_in_batch(Call& call);
   [[nodiscard]] bool prefers_batch(const Command& command, std::string_view key,
@@ -137,11 +143,16 @@ class ClientHandler final : public Caller {
   /// Returns how many bytes of the running transaction have been served.
   [[nodiscard]] std::size_t position() const { return transaction_bytes_ - executing_.size(); }
   [[nodiscard]] bool awaits_answer() const { return waits_.is_waiting() || has_job_; }
+  [[nodiscard]] bool is_committing() const { return decision_.is_proposed() || commit_.has_begun(); }
+  /// Returns whether a write waits for its decider.
+  [[nodiscard]] bool is_writing() const {
+    return decision_.is_under_way() || commit_.is_under_way() || overlap_.is_under_way();
+  }
+  [[nodiscard]] bool is_lone_del(const Call& call, const Pipeline& rest, std::string_view reply) const;
   [[nodiscard]] bool sets_aside_expired(const DraftsByKey& drafts);
   [[nodiscard]] bool is_saved_later(std::string_view key, std::size_t request_end) const;
   [[nodiscard]] bool may_release_lock(const Command& command, const Request& request) const;
-  [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
-  [[nodiscard]] bool holds_back(std::string_view key, KeyLocks::Access access);
+  [[nodiscard]] bool holds_back(std::string_view key);
   void reject(const Command* command, const std::string& error, Reply& reply);
   void collect_keys(const Command& command, std::span<const std::string_view> arguments);
   [[nodiscard]] std::string_view stored_key(std::string_view key);
@@ -156,6 +167,8 @@ class ClientHandler final : public Caller {
   Waits waits_;
   Fetches fetches_{node_, waits_};
   Decision decision_{node_, waits_, fetches_, client};
+  Holds holds_{node_, waits_, fetches_, client};
+  Commit commit_{node_, waits_, holds_, client};
   Replies replies_;
   Stopwatch stopwatch_{node_, transport_, client};
   const Command* late_command_ =
@@ -176,7 +189,7 @@ class ClientHandler final : public Caller {
   std::unordered_map<std::size_t, std::size_t> last_writes_;  // The last writes of the running transaction.
   std::size_t transaction_bytes_ = 0;                         // The size of `executing_` at its start.
   Buffer invalidations_;                                      // And other messages to a subscriber.
-  TransactionSteps steps_;
+  TransactionSteps steps_{node_, client};
   const Step* step_ = nullptr;  // The current request, if it is a step of several commands.
   OverlappedCommands overlap_{node_, *this, waits_, fetches_, late_reply_};
   std::string violation_;

@@ -53,6 +53,14 @@ bool ClientHandler::peek(std::string_view input) {
          Parser{}.parse(input, limits(), node_.workspace.request) == Parsed::complete;
 }
 
+/// Returns whether the parsed request is a plain GET that need not wait for the writes of another client.
+bool ClientHandler::may_batch_read() {
+  const Request& request = node_.workspace.request;
+  return is_plain_get(request) &&
+         (!node_.locks.has_writers() || fetches_.is_mid_read() ||
+          node_.locks.allows(client.id, stored_key(request.arguments[1]), KeyLocks::Access::plain));
+}
+
 std::size_t ClientHandler::serve_reads(std::string_view input, Buffer& out) {
   Workspace& space = node_.workspace;
   const std::size_t count_max = fetches_.strings_max();
@@ -61,7 +69,7 @@ std::size_t ClientHandler::serve_reads(std::string_view input, Buffer& out) {
   do {
     space.keys.push_back(stored_key(space.request.arguments[1]));
     space.request_ends.push_back(end += space.request.size);
-  } while (space.keys.size() < count_max && peek(input.substr(end)) && is_plain_get(space.request));
+  } while (space.keys.size() < count_max && peek(input.substr(end)) && may_batch_read());
   client.last_command = "get";
   if (client.tracks_reads())
     for (const std::string_view key : space.keys) node_.tracking.on_read(key, client.id);
@@ -122,8 +130,7 @@ bool ClientHandler::may_overlap(const Command& command, std::string_view key, st
   if (prefers_batch(command, key, end) ||
       !overlap_.has_room_for(command, node_.workspace.request.arguments, key))
     return false;
-  constexpr auto access = KeyLocks::Access::proposal;
-  return begin == 0 ? !holds_back(key, access) : node_.locks.allows(client.id, key, access);
+  return begin == 0 ? !holds_back(key) : node_.locks.allows(client.id, key, KeyLocks::Access::plain);
 }
 
 /// Starts one step of a transaction, or consecutive single-key read-modify-write commands of a pipeline, and
@@ -173,8 +180,9 @@ bool ClientHandler::prefers_batch(const Command& command, std::string_view key,
 }
 
 bool ClientHandler::may_join_batch(const Call& call) const {
-  return call.keys.size() == 1 && !client.seen.hidden().contains(call.keys[0]) && !decision_.is_alone() &&
-         call.command.need_of(call.arguments) == Need::rewrite && !node_.batches.is_stalled(call.keys[0]);
+  return call.keys.size() == 1 && !holds_.is_active() && !client.seen.hidden().contains(call.keys[0]) &&
+         !decision_.is_alone() && call.command.need_of(call.arguments) == Need::rewrite &&
+         !node_.batches.is_stalled(call.keys[0]);
 }
 
 /// Runs a command behind the others of its key's batch. Returns false if it must run again, without the batch.

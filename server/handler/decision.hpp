@@ -1,6 +1,5 @@
-// server/handler/decision.hpp – commits a script or a multi-key command. The decider of one of its keys (the
-// node that orders that key's atomic changes) accepts or rejects the commit. Use it only on the event loop's
-// thread.
+// server/handler/decision.hpp – commits a command or a step that has used one key. The key's decider (the node that orders
+// its atomic changes) accepts or rejects the commit. Use it only on the event loop's thread.
 #pragma once
 
 #include <cstdint>
@@ -27,9 +26,6 @@ void count_conflict(unsigned& conflicts);
 /// produces a draft (an uncommitted change). If the key still has that entry, the decider applies the draft,
 /// and only then does the client get the reply. Otherwise the decider returns the current entry and reserves
 /// the key briefly, and the command runs again.
-///
-/// Once the decider has agreed, the command never runs again. Its other keys are then written, even if the
-/// client has disconnected.
 class Decision {
  public:
   Decision(Node& node, Waits& waits, Fetches& fetches, Client& client)
@@ -37,17 +33,19 @@ class Decision {
 
   struct Proposal {
     std::string key;
-    DraftsByKey drafts;  ///< The drafts of the other keys are committed once the decider agrees.
+    Draft draft;
     std::string reply;
     /// No request follows, so the decider confirms the write itself, which saves a round trip.
     bool is_last = false;
     bool is_batched = false;  ///< Other clients' commands on the key may share the swap; see KeyBatches.
+    /// The command is a DEL, whose count the decider supplies. If that cannot answer at once, this node erases the key.
+    bool is_del = false;
   };
   /// The answer may come during the call, or else the handler waits for it.
   void propose(Proposal proposal);
   [[nodiscard]] bool is_proposed() const { return pending_ != nullptr; }
   /// Returns whether a decider has yet to answer. The handler must not be destroyed while this is true.
-  [[nodiscard]] bool is_under_way() const { return pending_ && pending_->unanswered != 0; }
+  [[nodiscard]] bool is_under_way() const { return pending_ && !pending_->answer; }
 
   /// Called once the answer is there. Writes the reply, or returns false if the command must run again.
   /// Throws CommandError if there was no decision.
@@ -57,16 +55,13 @@ class Decision {
   void go_alone() { is_alone_ = true; }
   [[nodiscard]] bool is_alone() const { return is_alone_; }
 
-  /// Called when the request is answered. Gives up the key's reservation, if it is unused.
+  /// Gives up the key's reservation, if it is unused.
+  void end_reservation();
   void end_request();
 
  private:
   [[nodiscard]] bool confirms_at_once(const Proposal& proposal) const;
   void on_answer(Swapped answer);
-  void write_further(const std::string& key, const std::optional<FetchedEntry>& seen, std::uint64_t turn);
-  void on_further_answer(const std::string& key, const Swapped& answer);
-  template <typename Step>
-  void take_answer(Step step);
 
   Node& node_;
   Waits& waits_;
@@ -75,10 +70,8 @@ class Decision {
 
   struct Pending {
     Proposal proposal;
-    Swapped answer = {};
-    std::size_t unanswered = 1;          ///< The number of outstanding requests to deciders.
-    bool is_shared = false;              ///< The proposal holds its key's lock in shared mode.
-    std::exception_ptr error = nullptr;  ///< The error from writing one of the other keys, if any.
+    std::optional<Swapped> answer = std::nullopt;
+    bool is_shared = false;  ///< KeyLocks counts the proposal.
   };
   struct Reservation {
     std::string key;

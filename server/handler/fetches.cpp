@@ -32,7 +32,7 @@ bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   if (need == Need::nothing || std::exchange(has_asked_, true)) return !needs_proof || prove_absences();
   std::vector<Results::iterator> wanted;
   const auto gather_key = [&](std::string_view key) {
-    if (key != pinned_ && !settle(key, need)) wanted.push_back(prepare(key, need));
+    if (!settle(key, need)) wanted.push_back(prepare(key, need));
     if (const auto found = results_.find(key); found != results_.end()) found->second.request = request_;
   };
   std::ranges::for_each(keys, gather_key);
@@ -45,8 +45,8 @@ bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
 }
 
 /// Confirms that the keys for which the fetch found no value are really absent. Returns false if the handler
-/// must wait. A fetch also finds nothing if the value arrives too late, and the commit would detect that for
-/// only one of the request's keys. So this function makes a no-op atomic call on each such key. That call
+/// must wait. A fetch also finds nothing if the value arrives too late, and the commit would not detect that for
+/// a key that is not held. So this function makes a no-op atomic call on each such key. That call
 /// waits as long as a live node may hold the value.
 bool Fetches::prove_absences() {
   for (Results::value_type& each : results_) {
@@ -73,16 +73,15 @@ bool Fetches::prove_absences() {
 /// Lets the current request see what other clients wrote while it waited.
 void Fetches::catch_up_results() {
   for (auto& [key, result] : results_) {
-    if (result.request != request_ || key == pinned_) continue;
+    if (result.request != request_) continue;
     std::optional<FetchedEntry> held = node_.cache.peek(key);
     if (held || node_.cache.presence(key) == KeyPresence::absent) result.entry = std::move(held);
   }
 }
 
-void Fetches::gather_also(const std::vector<std::string>& keys, std::optional<std::string_view> decided) {
+void Fetches::gather_also(const std::vector<std::string>& keys) {
   if (++further_rounds_ > further_rounds_max)
     throw CommandError{"ERR the script goes on reading keys that other nodes may hold; declare them in KEYS"};
-  if (further_rounds_ > 2 && decided && results_.contains(*decided) && knows(*decided)) pinned_ = decided;
   further_keys_.append_range(keys);
   has_asked_ = false;
 }
@@ -92,7 +91,6 @@ void Fetches::correct(std::string_view key, std::optional<FetchedEntry> entry) {
   // Forgets the keys that `gather_also` added, because with the new value a script may need other keys.
   further_rounds_ = 0;
   further_keys_.clear();
-  pinned_.reset();
   Result& result = results_[std::string{key}];
   result.entry = std::move(entry);
   result.request = result.proven_for = request_;
@@ -217,7 +215,6 @@ void Fetches::drop_strings(std::size_t count) {
 
 void Fetches::on_served(std::size_t input_bytes, bool is_executing_transaction) {
   ++request_;
-  pinned_.reset();
   has_asked_ = is_unavailable_ = false;
   further_rounds_ = 0;
   further_keys_ = std::vector<std::string>{};

@@ -42,16 +42,9 @@ class Fetches final : public EntrySource {
   [[nodiscard]] bool gather(Keys keys, Need need, const Pipeline& rest);
   /// Adds `keys` to the next `gather`, because the current request turned out to need them. Throws
   /// CommandError after too many rounds.
-  ///
-  /// `decided` is the key whose decider will commit the request. From the third round on it is not reread,
-  /// because other servers could keep changing it. If its entry is outdated, the decider reports a conflict
-  /// and reserves the key.
-  void gather_also(const std::vector<std::string>& keys, std::optional<std::string_view> decided);
+  void gather_also(const std::vector<std::string>& keys);
   /// Called when the request waits for something else, so that other clients may write its keys meanwhile.
-  void on_waiting() {
-    has_waited_ = true;
-    pinned_.reset();
-  }
+  void on_waiting() { has_waited_ = true; }
   /// Replaces the entry of a gathered key by that of its decider.
   void correct(std::string_view key, std::optional<FetchedEntry> entry);
   [[nodiscard]] bool knows(std::string_view key) override;
@@ -113,8 +106,6 @@ class Fetches final : public EntrySource {
   std::uint64_t request_ = 1;  // Numbers the current request.
   std::vector<std::string> further_keys_;  // The current request's keys from `gather_also`.
   unsigned further_rounds_ = 0;
-  // A key whose result is kept although `gather` runs again, because other servers could keep changing it.
-  std::optional<std::string> pinned_;
   bool is_unavailable_ = false;  // A value that the current request needs exists, but has not arrived.
   bool has_round_ = false;
   std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.

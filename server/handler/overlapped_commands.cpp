@@ -210,7 +210,7 @@ void OverlappedCommands::on_swapped(Lanes::iterator entry, Swapped answer) {
       throw CommandError{"ERR the replies for this key exceed max_buffer_bytes; nothing was changed"};
   }
   if (lane.draft->change() != Draft::Change::none) return propose(entry);
-  node_.keyspace.end_reservation(key, lane.draft->seen(), lane.turn);
+  node_.keyspace.end_reservation(key, lane.turn);
   caller_.client.seen.note(key, *lane.draft);
   end(entry);
 }

@@ -133,6 +133,11 @@ class Draft {
     return seen_ && !has_new_tags_ && seen_->tags.size() > std::size_t{has_database_tag};
   }
 
+  /// Called before a command whose effect or reply may depend on the key's value.
+  void note_read() { is_read_ = is_read_ || change_ == Change::none; }
+  /// Returns whether such a command has met the entry that was seen.
+  [[nodiscard]] bool is_read() const { return is_read_; }
+
   void replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags = {});
   /// Called by a command that creates a lock or a counter, such as SETNX.
   void mark_as_add() { is_add_ = true; }
@@ -169,6 +174,7 @@ class Draft {
   [[nodiscard]] bool keeps_tags() const { return !has_new_tags_; }
   [[nodiscard]] bool is_large() const { return own_bytes() > small_bytes_max; }
   [[nodiscard]] bool is_add() const { return is_add_ && exists(); }
+  [[nodiscard]] bool is_renamed() const { return is_renamed_; }
   [[nodiscard]] bool is_save() const { return is_save_ && change() == Change::erased; }
   /// Returns whether the change is valid only if the key still has the entry that the command read
   /// (`seen()`). That is so if the change keeps a part of that entry, or relies on the key being absent.
@@ -222,7 +228,7 @@ class Draft {
   std::int64_t added_ = 0;
   std::optional<std::int64_t> all_added_;
   mutable std::string edited_fields_;
-  bool is_emptied_ = false, has_erased_ = false;
+  bool is_emptied_ = false, has_erased_ = false, is_read_ = false;
   bool is_pretended_ = false, is_renamed_ = false, is_add_ = false, is_save_ = false, is_hidden_ = false;
   Ms pretended_expiry_{};
 };

@@ -58,26 +58,20 @@ class Drafts {
   }
 
   [[nodiscard]] DraftsByKey& all() { return drafts_; }
-  /// Called for each key after each command of a script. Records the first key that the script has changed, and
-  /// limits the hashes that stay decoded for reads, because `bytes` does not count them.
+  /// Called for each key after each command of a script or a step. Limits the hashes that stay decoded for reads, because
+  /// `bytes` does not count them.
   void note_use(std::string_view key) {
     const auto found = drafts_.find(key);
     if (found == drafts_.end()) return;
     Draft& draft = found->second;
-    if (!first_written_ && draft.change() != Draft::Change::none) first_written_ = found->first;
     if (!draft.caches_fields() || std::ranges::find(decoded_, &draft) != decoded_.end()) return;
     decoded_.push_back(&draft);
     if (decoded_.size() <= decoded_max) return;
     decoded_.front()->drop_cached_fields();
     decoded_.erase(decoded_.begin());
   }
-  [[nodiscard]] std::optional<std::string_view> first_written() const { return first_written_; }
-  /// Records a renewal that `session_slack` has left out. The key still counts as written for the choice of a
-  /// script's decider, which then checks that the session exists.
-  void note_skipped_renewal(std::string_view key) {
-    ++skipped_renewals_;
-    if (!first_written_) first_written_ = drafts_.find(key)->first;
-  }
+  /// Records a renewal that `session_slack` has left out.
+  void note_skipped_renewal() { ++skipped_renewals_; }
   [[nodiscard]] std::size_t skipped_renewals() const { return skipped_renewals_; }
 
   /// The keys that were read although they had not been gathered, and that another node may hold. If there
@@ -102,7 +96,6 @@ class Drafts {
   ReadCounts reads_;
   std::size_t skipped_renewals_ = 0;
   DraftsByKey drafts_;
-  std::optional<std::string_view> first_written_;
   std::vector<Draft*> decoded_;  // The drafts that may cache fields, oldest first.
   std::vector<std::string> unfetched_;
 };

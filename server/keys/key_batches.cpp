@@ -55,7 +55,7 @@ void KeyBatches::send_due() {
       }
       continue;
     }
-    keyspace_.end_reservation(entry->first, batch.entry, batch.turn);
+    keyspace_.end_reservation(entry->first, batch.turn);
     batches_.erase(entry);
   }
 }
@@ -74,7 +74,6 @@ void KeyBatches::send(Batches::iterator batch, const Draft& draft) {
 void KeyBatches::on_answer(Batches::iterator batch, Swapped answer) {
   Batch ended = std::exchange(batch->second, {});
   batch->second.waiting = std::move(ended.waiting);
-  if (answer.turn != 0) batch->second.entry = answer.entry;
   batch->second.turn = std::exchange(answer.turn, 0);
   if (batch->second.turn != 0 || ended.members.size() + batch->second.waiting.size() > 1) {
     due_.push_back(batch);

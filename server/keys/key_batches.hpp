@@ -55,9 +55,7 @@ class KeyBatches {
     std::size_t bytes = 0;  // Of `draft`.
     bool confirms = false, is_sent = false, is_stalled = false;
     std::optional<Ms> stalls_at;
-    // After a conflict: the reservation, and the decider's entry.
-    std::uint64_t turn = 0;
-    std::optional<FetchedEntry> entry;
+    std::uint64_t turn = 0;  // The reservation after a conflict.
 
     [[nodiscard]] bool is_open() const {
       return !is_sent && (!draft || (draft->seen() && draft->exists() && !draft->is_large()));

@@ -15,6 +15,9 @@ namespace {
 /// may apply it twice. The value exceeds a busy host's delays and the 3 s needed to replace a silent decider.
 constexpr Ms decider_timeout_min{4'000};
 
+/// A command that has another way waits this long for a decider.
+constexpr Ms impatient_timeout{100};
+
 EntryChange::Kind kind_of(Draft::Change change) {
   using Kind = EntryChange::Kind;
   constexpr std::array kinds{Kind::keep, Kind::expire, Kind::amend, Kind::set, Kind::erase};
@@ -61,7 +64,7 @@ bool Keyspace::is_session(std::string_view key) const {
 
 void Keyspace::set_lifetime(Drafts& drafts, std::string_view key, Lifetime lifetime) const {
   Draft& draft = drafts.at(key, true);
-  has_slack(key) && is_slight_renewal(draft, lifetime) ? drafts.note_skipped_renewal(key)
+  has_slack(key) && is_slight_renewal(draft, lifetime) ? drafts.note_skipped_renewal()
                                                        : draft.set_lifetime(lifetime);
 }
 
@@ -111,7 +114,7 @@ void Keyspace::require_sessions(std::span<const std::string_view> keys) const {
 
 void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) {
   if (draft.change() == Draft::Change::none) return;
-  if (draft.change() == Draft::Change::erased) return note_write(writer, cache_.erase(key), key);
+  if (draft.change() == Draft::Change::erased) return erase(writer, key);
   auto [change, options] = swap_for(key, draft);
   note_write(writer, cache_.set(key, change.value, options.set), key, false, draft.is_large());
   // `set` takes only a TTL, which counts from the write's stamp. If the client gave an absolute expiry, the
@@ -167,9 +170,31 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
           std::move(options)};
 }
 
-void Keyspace::end_reservation(std::string_view key, const std::optional<FetchedEntry>& seen,
-                               std::uint64_t turn) const {
-  if (turn != 0) cache_.swap_async(key, seen, {.turn = turn}, {}, atomic_options_);
+AtomicOptions Keyspace::impatient_options() const {
+  AtomicOptions options = atomic_options_;
+  options.timeout = impatient_timeout;
+  options.alone_if_unreachable = false;
+  return options;
+}
+
+std::pair<EntryChange, AtomicOptions> Keyspace::swap_for_erase() const {
+  AtomicOptions options = impatient_options();
+  options.has_fetched = false;
+  if (options_.fetch_timeout > Ms::zero())
+    options.timeout = std::min(impatient_timeout, options_.fetch_timeout);
+  return {{.kind = EntryChange::Kind::erase,
+           .is_unconditional = true,
+           .is_impatient = true,
+           .needs_no_value = true},
+          std::move(options)};
+}
+
+void Keyspace::end_reservation(std::string_view key, std::uint64_t turn) const {
+  if (turn == 0) return;
+  AtomicOptions options = atomic_options_;
+  options.alone_if_unreachable = false;
+  cache_.swap_async(key, std::nullopt, {.turn = turn, .is_unconditional = true, .needs_no_value = true}, {},
+                    options);
 }
 
 void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime) {

@@ -57,10 +57,14 @@ class Keyspace {
   [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key, const Draft& draft,
                                                                std::optional<std::int64_t> added,
                                                                Lifetime lifetime) const;
-  /// After a conflict, the decider reserves the key for a retry. This ends the reservation `turn`, unless it is 0.
-  void end_reservation(std::string_view key, const std::optional<FetchedEntry>& seen,
-                       std::uint64_t turn) const;
+  /// The same for an erase that gives up soon. The caller must then call `erase`.
+  [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for_erase() const;
+  void erase(Client& writer, std::string_view key) { note_write(writer, cache_.erase(key), key); }
+  /// Ends a hold, or the reservation that follows a conflict, unless `turn` is 0.
+  void end_reservation(std::string_view key, std::uint64_t turn) const;
   [[nodiscard]] AtomicOptions atomic_options() const { return atomic_options_; }
+  /// Returns the options of a call that fails soon if its decider is silent.
+  [[nodiscard]] AtomicOptions impatient_options() const;
   /// Records a write for the client's next WAIT. If the setting `confirm_writes` is on, also delays the
   /// client's reply until the neighbours have applied the write. Pass `is_confirmed` to skip that delay.
   void note_token(Client& writer, WriteToken token, bool is_confirmed = false, bool is_large = false) const;

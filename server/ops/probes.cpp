@@ -107,7 +107,7 @@ Probes::Answer Probes::answer(std::string_view method, std::string_view path) co
   if (is_stuck()) return {MHD_HTTP_SERVICE_UNAVAILABLE, "the event loop is stuck\n"};
   if (path == "/status") {
     const bool serves = node != nullptr && stop_step_ == nullptr;
-    return {MHD_HTTP_OK, serves ? status_text(node->cache, node->options) + members_file_text()
+    return {MHD_HTTP_OK, serves ? status_text(node->cache, node->options, node->metrics) + members_file_text()
                                 : "NOT SERVING: " + progress().text + '\n'};
   }
   return {MHD_HTTP_OK, "ok\n"};
@@ -173,6 +173,14 @@ std::string Probes::metrics(const Probed* node) {
          << "# TYPE " << name << (name.ends_with("_total") ? " counter\n" : " gauge\n")  //
          << name << ' ' << value << '\n';
   }
+  constexpr std::string_view refused = "geolru_server_refused_commands_total";
+  text << "# HELP " << refused << " Commands that the server lacks or has disabled.\n# TYPE " << refused
+       << " counter\n";
+  RefusedCommands::Counts counts =
+      node != nullptr ? node->metrics.refused_commands.counts() : RefusedCommands::Counts{};
+  counts.emplace(RefusedCommands::other, 0);
+  for (const auto& [command, count] : counts)
+    text << refused << "{command=\"" << command << "\"} " << count << '\n';
   return text.str();
 }
 

@@ -191,7 +191,7 @@ std::string_view state_name(MemberState state) {
   return names.at(static_cast<std::size_t>(state));
 }
 
-std::string status_text(const Cache& cache, const Options& options) {
+std::string status_text(const Cache& cache, const Options& options, const Metrics& metrics) {
   const Health health = cache.health();
   const Stats stats = cache.stats();
   const std::vector<Member> members = present_members(cache);
@@ -239,7 +239,13 @@ std::string status_text(const Cache& cache, const Options& options) {
                       counted(stats.entries, "value"), counted(health.followers, "follower"));
   if (!options.kept_keys.empty())
     text += std::format("Kept keys fill {} % of their room.\n", stats.kept_percent);
-  return lists.size() > 1 ? text + table_text(lists) : text;
+  std::vector<Row> refused{{"REFUSED COMMAND", "CALLS"}};
+  for (const auto& [name, count] : metrics.refused_commands.counts())
+    refused.push_back({name, std::to_string(count)});
+  for (const std::vector<Row>& table : {lists, refused}) {
+    if (table.size() > 1) text += table_text(table);
+  }
+  return text;
 }
 
 std::optional<std::string> worker_url(const Cache& cache, const Options& options) {

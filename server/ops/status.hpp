@@ -7,6 +7,8 @@
 
 #include <geolru/cache.hpp>
 
+#include "server/base/metrics.hpp"
+
 namespace geolru::server {
 
 [[nodiscard]] std::string_view state_name(MemberState state);
@@ -14,7 +16,7 @@ namespace geolru::server {
 
 /// Returns the text of /status: a verdict, the problems, a table of the members, this node's memory use, and the
 /// matches of each listed prefix. The text contains no key and no secret.
-[[nodiscard]] std::string status_text(const Cache& cache, const Options& options);
+[[nodiscard]] std::string status_text(const Cache& cache, const Options& options, const Metrics& metrics);
 
 /// Returns the URL with which a worker of this region follows its members, or nullopt if this node takes none.
 [[nodiscard]] std::optional<std::string> worker_url(const Cache& cache, const Options& options);

@@ -142,8 +142,10 @@ local globals = {
   end,
 }
 globals._G, globals.server = read_only(globals), globals.redis
+local is_library_of_redis = {bit = true, cjson = true, cmsgpack = true, os = true, struct = true}
 setmetatable(globals, {__index = function(_, name)
-  error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
+  local hint = is_library_of_redis[name] and ": geolru-server lacks this Lua library" or ""
+  error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'" .. hint, 2)
 end})
 return globals._G, globals
 )lua";

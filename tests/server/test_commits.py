@@ -65,12 +65,12 @@ def test_a_large_hash_that_one_region_keeps_changing_is_readable_and_safe_in_ano
             readers[0].send(encode("HSET", "index", "plain", 1))
             readers[1].send(encode("EVAL", script, 2, "runs", "index"))
             replies = [each.read() for each in readers]
-        assert all(each == 1 or isinstance(each, Error) and "not arrived" in each for each in replies)
+        assert all(each == 1 or isinstance(each, Error) and "not arrived" in each for each in replies), replies
         for client in (writer, *readers):
             eventually(lambda: client("HLEN", "index") > 600, "the whole hash")
 
 
-def test_a_script_is_atomic_on_the_first_key_that_it_writes(region):
+def test_a_script_is_atomic_on_the_keys_that_it_reads_and_writes(region):
     script = """local used = (redis.call('GET', KEYS[1]) or 0) + (redis.call('GET', KEYS[2]) or 0)
                 if used >= 100 then return 0 end
                 redis.call('INCR', KEYS[2]) redis.call('SET', KEYS[3], used) return 1"""

@@ -49,6 +49,27 @@ def test_the_monitoring_files_use_only_metrics_that_a_server_has(world, name):
     assert set() < set(re.findall(r"geolru_server_\w+", text)) <= set(exported)
 
 
+def test_refused_commands_leave_a_bounded_trace(world):
+    server = world.start("--http", "any", "--allow-flush=false")
+    client = server.connect()
+    invented = [[f'hunter2"{i}'] for i in range(300)] + [["sadd scard"], ["CLIENT", "hunter2"]]
+    client.pipeline([["SADD", "s", 1], ["sAdd", "s", 2], ["CONFIG", "SET", "a", "b"], ["FLUSHDB"], *invented,
+                     ["EVAL", "return redis.pcall('PUBLISH', 'bus', 1)", 0], ["GET"], ["HGET", "h", "f"]])
+    expected = {"sadd": 2, "config|set": 1, "flushdb": 1, "publish": 1, "other": 302}
+    assert section(client, "refusedstats") == {f"refusedstat_{name}": {"count": str(count)}
+                                               for name, count in expected.items()}
+    status, metrics, log = server.http("/status")[1], server.http("/metrics")[1], server.log()
+    for name, count in expected.items():
+        assert f'geolru_server_refused_commands_total{{command="{name}"}} {count}\n' in metrics
+        assert re.search(rf"(?m)^{re.escape(name)} +{count}$", status)
+    assert log.count("a client has sent") == len(expected) and "hunter2" not in status + metrics + log
+
+
+def test_a_script_learns_that_a_library_is_missing(client):
+    assert "lacks this Lua library" in client("EVAL", "return cjson.encode({})", 0)
+    assert "library" not in client("EVAL", "return typo", 0)
+
+
 def test_every_path_of_a_command_counts_it_once(world):
     client = world.start().connect()
     client.pipeline([["SET", "a", 1], ["SETEX", "b", 9, "x"], ["EXPIRE", "a", 9], ["MSET", "c", 1],

@@ -9,8 +9,7 @@ BY_NAMED_TESTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
     ("server: a stall since the last pulse ends being in step",
      [("server/handler/sync_monitor.hpp", " && now <= stalls_at_", "")],
      [SLACK + "test_a_server_that_has_stalled_since_its_last_pulse_asks_the_decider"]),
-    ("server: a skipped renewal chooses the decider of a script",
-     [("server/keys/drafts.hpp",
-       "    if (!first_written_) first_written_ = drafts_.find(key)->first;\n", "")],
+    ("server: a script holds the session whose renewal it skips",
+     [("server/handler/holds.cpp", "return !node_.cache.is_alone() &&", "return false &&")],
      [SLACK + "test_a_script_that_skips_a_renewal_first_asks_the_decider_of_the_session"]),
 ]
