@@ -12,8 +12,8 @@
 namespace geolru::server {
 
 /// The version of Redis whose commands these are. Clients choose their features by it.
-inline constexpr std::string_view redis_version = "7.2.0";
-inline constexpr int redis_version_number = 0x070200;
+inline constexpr std::string_view redis_version = "7.4.0";
+inline constexpr int redis_version_number = 0x070400;
 
 enum class Protocol : std::uint8_t { resp2 = 2, resp3 = 3 };
 

@@ -5,6 +5,7 @@ from the second: one key, many keys, a key that expires, and a pipeline. Then it
 a line. By then the second server has been killed and started again, and the same client object must go on.
 """
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -60,6 +61,9 @@ def drive(world, pair, name, command):
             assert said == "kill\n"
             restart(second)
             assert program.communicate("restarted\n")[0] == "done\n" and program.returncode == 0
+            # A client that sees a later version of Redis may choose commands that the server lacks.
+            refused = set(re.findall(r"refusedstat_(\S+):", first.connect()("INFO", "refusedstats").decode()))
+            assert refused <= {"client|maint_notifications"}  # A probe, whose error the clients expect.
         finally:
             watchdog.cancel()
 
