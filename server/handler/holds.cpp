@@ -177,7 +177,8 @@ void Holds::on_answer(Hold& hold, State asked_in, Swapped answer) {
     hold.state = hold.ticket.is_alone ? State::skipped : State::held;
     hold.entry = std::move(answer.entry);
     // The value had to be fetched. Asked for by itself, this key will not let the other holds grow old.
-    if (hold.since < Clock::now() - hold_age_max) hold.state = State::silent;
+    if (hold.use == KeyUse::read && !is_alone_ && hold.since < Clock::now() - hold_age_max)
+      hold.state = State::silent;
     is_alone_ = is_alone_ || hold.ticket.is_alone;
   } else if (answer.outcome == Decided::Outcome::declined) {
     hold.state = State::busy;

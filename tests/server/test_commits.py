@@ -65,7 +65,8 @@ def test_a_large_hash_that_one_region_keeps_changing_is_readable_and_safe_in_ano
             readers[0].send(encode("HSET", "index", "plain", 1))
             readers[1].send(encode("EVAL", script, 2, "runs", "index"))
             replies = [each.read() for each in readers]
-        assert all(each == 1 or isinstance(each, Error) and "not arrived" in each for each in replies), replies
+        for reply in replies:
+            assert reply == 1 or isinstance(reply, Error) and "not arrived" in reply
         for client in (writer, *readers):
             eventually(lambda: client("HLEN", "index") > 600, "the whole hash")
 
