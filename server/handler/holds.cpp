@@ -29,7 +29,7 @@ bool Holds::want_further(const DraftsByKey& drafts) {
   for (auto each = keys_.begin(); each != keys_.end();) {
     const auto key = each++;
     if (key->second.is_named || drafts.contains(key->first)) continue;
-    give_back(key, each);
+    node_.keyspace.end_reservation(key->first, key->second.ticket.turn);
     keys_.erase(key);
   }
   bool has_new = false;
@@ -60,17 +60,17 @@ Holds::Progress Holds::acquire() {
     } else if (silent != keys_.end()) {
       count_restart();
       ++silences_;
-      give_back(keys_.begin(), keys_.end());
+      give_back(keys_.begin());
       erase_now(true);  // A logout or the invalidation of a row does not wait.
       node_.locks.release(client_.id);
       silent->second.state = State::silent;
       if (silences_ == 1) return Progress::suspended;
       ask(silent);
     } else if (!own_keys()) {
-      give_back(keys_.begin(), keys_.end());
+      give_back(keys_.begin());
       return Progress::awaits_clients;
     } else if (const auto busy = first(State::busy); busy != keys_.end()) {
-      give_back(std::next(busy), keys_.end());
+      give_back(std::next(busy));
       ask(busy);
     } else if (first(State::wanted) != keys_.end()) {
       ask_for_wanted();
@@ -99,7 +99,7 @@ Holds::Ticket Holds::take(std::string_view key) {
 }
 
 void Holds::release() {
-  give_back(keys_.begin(), keys_.end());
+  give_back(keys_.begin());
   keys_.clear();
   restarts_ = silences_ = further_rounds_ = 0;
   is_alone_ = false;
@@ -120,7 +120,7 @@ void Holds::start_over_if_old() {
   };
   if (std::ranges::none_of(keys_ | std::views::values, is_old)) return;
   count_restart();
-  give_back(keys_.begin(), keys_.end());
+  give_back(keys_.begin());
 }
 
 /// Returns false if the client is queued behind another of this server. It then keeps the keys that sort before the one
@@ -189,8 +189,8 @@ void Holds::on_answer(Hold& hold, State asked_in, Swapped answer) {
   }
 }
 
-void Holds::give_back(Keys::iterator from, Keys::iterator to) {
-  for (auto& [key, hold] : std::ranges::subrange{from, to}) {
+void Holds::give_back(Keys::iterator from) {
+  for (auto& [key, hold] : std::ranges::subrange{from, keys_.end()}) {
     if (hold.state == State::skipped) continue;
     hold.state = State::wanted;
     hold.entry.reset();

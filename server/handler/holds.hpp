@@ -95,7 +95,7 @@ class Holds final : public EntrySource {
   void ask_for_wanted();
   void ask(Keys::iterator key, bool is_followed = false);
   void on_answer(Hold& hold, State asked_in, Swapped answer);
-  void give_back(Keys::iterator from, Keys::iterator to);
+  void give_back(Keys::iterator from);
   void erase_now(bool only_urgent);
 
   Node& node_;
