@@ -128,13 +128,17 @@ TEST_CASE("amendment: a counter without a TTL lives on while it is incremented w
 TEST_CASE("amendment: a short-lived load is lengthened only by an ordinary write", "[atomic]") {
   Replica node{1};
   node.store.erase("k", at(0));
-  REQUIRE(node.store.finish_load(node.store.begin_load("k", at(10)), "k", "v", 60s, at(10)));
+  const bool is_number = GENERATE(false, true);
+  REQUIRE(
+      node.store.finish_load(node.store.begin_load("k", at(10)), "k", is_number ? "7" : "text", 60s, at(10)));
   const Ms cut = node.ttl(20);
   REQUIRE(cut <= node.store.options().max_drift);
   node.expire(60s, 20, Renewal::half);
   CHECK(node.ttl(20) == cut);
   const Meta rewritten = *node.expire(60s, 20, Renewal::full).meta;
-  CHECK(rewritten.as_of == rewritten.stamp.hlc);
+  CHECK((rewritten.as_of.ms() == at(20) && rewritten.as_of.raw % 2 == 0));
+  // A touched number has a lineage, and its stub must not look like that of a set.
+  CHECK((rewritten.as_of == rewritten.stamp.hlc) == !is_number);
   CHECK(node.ttl(20) == 60s);
 }
 
