@@ -12,6 +12,8 @@ namespace {
 /// A command starts over once it has held a key for this long, so that its writes arrive before any hold lapses.
 constexpr Ms hold_age_max{500};
 constexpr unsigned restarts_max = 16;
+/// Deciders that answer too late this often are too slow for holds. With `decide_alone`, the command does without.
+constexpr unsigned silences_max = 5;
 /// A script may name other keys in each run, such as random ones. After this many runs, further keys are not held.
 constexpr unsigned rounds_of_reads_max = 16, rounds_of_writes_max = 3;
 
@@ -53,10 +55,13 @@ bool Holds::needs_fetch(std::string_view key) const {
 Holds::Progress Holds::acquire() {
   while (unanswered_ == 0) {
     if (first(State::failed) != keys_.end()) check_outcome(Decided::Outcome::unreachable);
-    start_over_if_old();
+    if (first(State::silent) == keys_.end()) start_over_if_old();
     if (const auto silent = first(State::silent); silent != keys_.end() && is_alone_) {
       silent->second.state = State::skipped;
       silent->second.ticket.is_alone = true;
+    } else if (silent != keys_.end() && silences_ == silences_max && node_.settings.decide_alone) {
+      give_back(keys_.begin());
+      for (Hold& hold : keys_ | std::views::values) hold.state = State::skipped;
     } else if (silent != keys_.end()) {
       count_restart();
       ++silences_;

@@ -27,7 +27,7 @@ namespace geolru::server {
 /// publishes too, for the clients on its side. The servers that still have a neighbour then have the last word.
 class Failover {
  public:
-  /// Called a few times a second once the server has known another member, or if it has a `sentinel_name`. Returns true if a publication is due.
+  /// Called a few times a second if the server has a cluster or a `sentinel_name`. Returns true if a publication is due.
   [[nodiscard]] bool on_tick(const Cache& cache, std::chrono::milliseconds now, bool is_stopping);
   /// Counts the outages in which clients may have moved to another server: the stalls of the event loop,
   /// and the losses of the last neighbour, unless that has left or stands aside.
