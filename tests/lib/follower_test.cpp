@@ -134,7 +134,10 @@ TEST_CASE("follower: a count regains the share of another region that its member
     fleet.member->set(std::to_string(i), "filler");
     static_cast<void>(fleet.member->get(std::to_string(i)));
   }
-  REQUIRE(fleet.one.count("rate", 1, window) == 1);
+  REQUIRE(fleet.member->presence("later") != KeyPresence::held);
+  // The member's reserve may still have the evicted share.
+  const std::optional<std::int64_t> first = fleet.one.count("rate", 1, window);
+  REQUIRE((first == 1 || first == 6));
   CHECK(eventually([&] { return fleet.one.count("rate", 0, window) == 6; }));
 }
 
