@@ -135,9 +135,9 @@ TEST_CASE("follower: a count regains the share of another region that its member
     static_cast<void>(fleet.member->get(std::to_string(i)));
   }
   REQUIRE(fleet.member->presence("later") != KeyPresence::held);
-  // The member's reserve may still have the evicted share.
-  const std::optional<std::int64_t> first = fleet.one.count("rate", 1, window);
-  REQUIRE((first == 1 || first == 6));
+  // The member answers from its reserve until the evicted share has been acknowledged.
+  REQUIRE(eventually([&] { return fleet.member->stats().reserve_bytes == 0; }));
+  REQUIRE(fleet.one.count("rate", 1, window) == 1);
   CHECK(eventually([&] { return fleet.one.count("rate", 0, window) == 6; }));
 }
 
