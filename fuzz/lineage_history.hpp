@@ -33,11 +33,7 @@ using Fields = std::vector<std::pair<std::string, std::string>>;
 
 inline std::string encode_fields(const Fields& fields) {
   std::string value;
-  for (const auto& [name, content] : fields) {
-    std::string field(2 * geolru::sized::prefix_bytes + name.size() + content.size(), '\0');
-    geolru::sized::put(geolru::sized::put(field.data(), name), content);
-    value += field;
-  }
+  for (const auto& [name, content] : fields) geolru::sized::append_field(value, name, content);
   return value;
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace geolru::sized {
@@ -31,6 +32,13 @@ template <typename Byte>
 Byte* put(Byte* out, std::string_view bytes) {
   for (std::size_t i = 0; i < prefix_bytes; ++i) *out++ = static_cast<Byte>(bytes.size() >> 8 * i);
   return std::ranges::copy(bytes, out).out;
+}
+
+/// Appends a field of a hash, which is two such strings.
+inline void append_field(std::string& hash, std::string_view name, std::string_view content) {
+  const std::size_t end = hash.size();
+  hash.resize(end + 2 * prefix_bytes + name.size() + content.size());
+  put(put(&hash[end], name), content);
 }
 
 }  // namespace geolru::sized

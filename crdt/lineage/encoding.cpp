@@ -121,9 +121,7 @@ std::optional<EncodedLineage> encode_lineage(const Lineage& lineage) {
     const std::optional<std::string> content = shown_content(parts, lineage);
     if (!content) return std::nullopt;
     if (lineage.is_hash) {
-      const std::size_t begin = value.size();
-      value.resize(begin + 2 * sized::prefix_bytes + name.size() + content->size());
-      sized::put(sized::put(value.data() + begin, name), *content);
+      sized::append_field(value, name, *content);
     } else {
       value = *content;
     }

@@ -24,12 +24,6 @@ class FieldIndex {
   std::unordered_map<std::string_view, std::string_view> fields_;
 };
 
-void append_field(std::string& hash, std::string_view name, std::string_view content) {
-  const std::size_t end = hash.size();
-  hash.resize(end + 2 * sized::prefix_bytes + name.size() + content.size());
-  sized::put(sized::put(&hash[end], name), content);
-}
-
 /// Returns `later + (ours - base)`, where a missing number is zero.
 std::optional<std::string> moved_sum(Content base, std::string_view ours, Content later, Spelling spelling) {
   const auto number = [&](Content text) { return text ? parse_number(*text, spelling) : 0; };
@@ -47,11 +41,11 @@ Rebased rebase_hash(const LineageChange& change, std::string_view base, std::str
     const Content old = before[name], own = ours[name], other = theirs[name], edit = edits[name];
     // A removal spares a write that it has not seen.
     const bool takes_other = own ? own == old && !edit : other != old;
-    if (takes_other && other) append_field(result.value, name, *other);
+    if (takes_other && other) sized::append_field(result.value, name, *other);
     if (takes_other || !own) return;
     const auto sum = edit == mark_of_addition ? moved_sum(old, *own, other, Spelling::decimal) : std::nullopt;
-    append_field(result.value, name, sum ? *sum : *own);
-    append_field(result.edited_fields, name, sum ? mark_of_addition : "");
+    sized::append_field(result.value, name, sum ? *sum : *own);
+    sized::append_field(result.edited_fields, name, sum ? mark_of_addition : "");
   };
   for (HashReader in{later}; const auto field = in.next();) merge(field->name);
   for (HashReader in{change.value}; const auto field = in.next();) {

@@ -205,10 +205,7 @@ std::string Fields::encode_edits() const {
   std::string encoded;
   for (const Slot& slot : slots_) {
     if (slot.edit == Edit::none) continue;
-    const std::string_view mark = slot.edit == Edit::added ? "+" : "";
-    const std::size_t begin = encoded.size();
-    encoded.resize(begin + 2 * size_bytes + slot.name.size + mark.size());
-    sized::put(sized::put(encoded.data() + begin, bytes_of(slot.name)), mark);
+    sized::append_field(encoded, bytes_of(slot.name), slot.edit == Edit::added ? "+" : "");
   }
   return encoded;
 }

@@ -1,5 +1,6 @@
 // Holds, impatient calls and repeated requests between engines. tests/server/test_holds.py has whole commands.
 #include <string>
+#include <vector>
 
 #include "crdt/lineage/rebase.hpp"
 #include "tests/gossip/deciders.hpp"
@@ -146,12 +147,9 @@ TEST_CASE("decide: an erase whose answer is late spares the next holder of the l
 }
 
 TEST_CASE("rebase: a change of a hash keeps the other side's changes", "[decide]") {
-  const auto hash = [](std::initializer_list<std::string_view> words) {
+  const auto hash = [](const std::vector<std::string_view>& words) {
     std::string value;
-    for (const std::string_view word : words) {
-      value.resize(value.size() + sized::prefix_bytes + word.size());
-      sized::put(&value[value.size() - sized::prefix_bytes - word.size()], word);
-    }
+    for (std::size_t i = 0; i < words.size(); i += 2) sized::append_field(value, words[i], words[i + 1]);
     return value;
   };
   const std::string base = hash({"n", "1", "gone", "x", "saved", "x", "theirs", "x", "dropped", "x"});

@@ -42,8 +42,8 @@ Faults draw_sum_faults(std::uint64_t seed, Strain strain, Random& random) {
 }
 
 std::string encoded_field(std::string_view name, std::string_view content) {
-  std::string field(2 * sized::prefix_bytes + name.size() + content.size(), '\0');
-  sized::put(sized::put(field.data(), name), content);
+  std::string field;
+  sized::append_field(field, name, content);
   return field;
 }
 
