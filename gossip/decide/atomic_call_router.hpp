@@ -105,6 +105,9 @@ class AtomicCallRouter : Component {
     Hlc erases_as_of = {};               // When an erase that needs no value was sent.
     Decision decision = {};
 
+    [[nodiscard]] bool has_copy_of(const crdt::Meta& record) const {
+      return copy && copy->stamp() == record.stamp.hlc && copy->as_of() == record.as_of;
+    }
     [[nodiscard]] bool is_remote() const {
       return state == State::asking_neighbour || state == State::asking_withdrawn;
     }

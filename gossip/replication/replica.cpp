@@ -189,6 +189,17 @@ crdt::Applied Replica::apply(Now now, const crdt::Incoming& record, crdt::Admitt
   return applied;
 }
 
+Stamp Replica::erase_as_of(Now now, crdt::KeyHash hash, std::string_view key, Hlc as_of) {
+  store_.clock().lift(as_of);
+  const Stamp stamp{store_.clock().tick(now.wall), store_.self()};
+  const crdt::Meta tombstone{hash, stamp, as_of, crdt::encode_ttl(store_.options().cap().standard()), true};
+  static_cast<void>(apply(now, {.meta = tombstone, .key = key},
+                          store_.clock().admit(stamp.hlc, stamp.hlc.ms()).value(),
+                          {.provenance = crdt::Provenance::written, .forwards = true}));
+  timers_.now(Timer::pump);
+  return stamp;
+}
+
 crdt::Applied Replica::take(Now now, const Link& link, const crdt::Incoming& record,
                             crdt::AdmittedHlc admitted, crdt::ApplyRules& rules, bool is_late) {
   for (;;) {

@@ -102,6 +102,8 @@ class Replica : Component {
   /// horizons have changed, or the store's table of origins was full and an entry has been freed.
   [[nodiscard]] crdt::Applied apply(Now now, const crdt::Incoming& record, crdt::AdmittedHlc admitted,
                                     const crdt::ApplyRules& rules);
+  /// Erases a key as if that had happened at `as_of`, so that later writes survive. Returns the stamp of the erase.
+  Stamp erase_as_of(Now now, crdt::KeyHash hash, std::string_view key, Hlc as_of);
   /// Like apply(), for a peer's record. Refreshes `rules` and retries as often as is necessary.
   [[nodiscard]] crdt::Applied take(Now now, const Link& link, const crdt::Incoming& record,
                                    crdt::AdmittedHlc admitted, crdt::ApplyRules& rules, bool is_late = false);

@@ -36,6 +36,10 @@ class WriteWaiters : Component {
   /// Begins a wait, and returns its result if that is known at once. Otherwise returns nullopt. A local
   /// caller then gets the result from take_ended(), and a neighbour gets it in a message.
   [[nodiscard]] std::optional<bool> begin(Now now, Asker asker, const Wait& wait);
+  /// Begins to confirm a write of this node. Returns false if there is nothing to wait for.
+  [[nodiscard]] bool begin_confirming(Now now, Asker asker, Stamp write) {
+    return !begin(now, asker, {write}).has_value();
+  }
   /// Makes the local call `id` wait until the neighbour `writer` reports that its write is confirmed.
   void await_writer(Now now, CallId id, const Link& writer);
   /// Runs the last step of confirming a write: waits until this node's followers have applied all

@@ -157,15 +157,7 @@ void PostPartitionRowEraser::erase_if_suspect(Now now, std::string_view key) {
   // A touch renews the stamp, so the version tells when the value was set.
   const WallMs set_at = std::min(held->meta.stamp.hlc.ms(), held->meta.as_of.ms() + rules.period);
   if (set_at < scan_->since || set_at > scan_->until) return;
-  const Hlc as_of = crdt::load_time_after(held->meta.as_of);
-  store_.clock().lift(as_of);
-  const Hlc stamp = store_.clock().tick(now.wall);
-  const std::uint32_t ttl_ms = crdt::encode_ttl(store_.options().cap().standard());
-  static_cast<void>(replica_.apply(now,
-                                   {.meta = {held->meta.hash, {stamp, store_.self()}, as_of, ttl_ms, true}},
-                                   store_.clock().admit(stamp, stamp.ms()).value(),
-                                   {.provenance = crdt::Provenance::written, .forwards = true}));
-  timers_.now(Timer::pump);
+  replica_.erase_as_of(now, held->meta.hash, key, crdt::load_time_after(held->meta.as_of));
   ++scan_->erased;
   erases_left_ -= std::min<std::size_t>(erases_left_, 1);
 }
