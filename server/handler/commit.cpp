@@ -19,14 +19,14 @@ void Commit::write_all(bool are_last) {
   const auto is_due = [&](const DraftsByKey::value_type& each) {
     return each.second.change() != Draft::Change::none && pending.last.contains(each.first) == are_last;
   };
-  pending.unanswered += 2;  // An answer may come before its request is counted.
+  ++pending.unanswered;  // This pass counts as a write, so that early answers cannot end the commit.
   auto left = std::ranges::count_if(pending.drafts, is_due);
   for (const auto& each : pending.drafts) {
     if (is_due(each)) write(each.first, each.second, --left != 0);
   }
   if (are_last) pending.last.clear();
   if (pending.last.empty()) holds_.release();
-  if (--pending.unanswered > 1) {
+  if (pending.unanswered > 1) {
     for (const auto& [key, draft] : pending.drafts) node_.locks.own(client_.id, key);
     node_.locks.begin_writing(client_.id);
   }
@@ -42,12 +42,12 @@ bool Commit::erases_anyway(std::string_view key, const Draft& draft) const {
 void Commit::write(const std::string& key, const Draft& draft, bool is_followed) {
   Keyspace& keyspace = node_.keyspace;
   const Holds::Ticket ticket = holds_.take(key);
+  ++pending_->unanswered;
   try {
-    if (ticket.is_erased) return void(++pending_->written);
-    if (ticket.turn == 0 && !keyspace.needs_decider(key, draft)) {
-      keyspace.commit(client_, key, draft);
+    if (ticket.is_erased || (ticket.turn == 0 && !keyspace.needs_decider(key, draft))) {
+      if (!ticket.is_erased) keyspace.commit(client_, key, draft);
       ++pending_->written;
-      return;
+      return end_one();
     }
     auto [change, options] =
         erases_anyway(key, draft) ? keyspace.swap_for_erase() : keyspace.swap_for(key, draft);
@@ -61,13 +61,13 @@ void Commit::write(const std::string& key, const Draft& draft, bool is_followed)
     options.is_followed = is_followed;
     const auto begin = [&](auto done) {
       node_.cache.swap_async(key, draft.seen(), change, std::move(done), options);
-      ++pending_->unanswered;
     };
     waits_.start<Swapped>(begin, [this, &key, &draft, ticket](const Swapped& answer) {
       on_answer(key, draft, ticket.turn, answer);
     });
   } catch (const std::exception&) {
     ++pending_->unknown;
+    end_one();
     keyspace.end_reservation(key, ticket.turn);
   }
 }
