@@ -23,7 +23,8 @@ class KeyGroup {
   /// Returns false, and changes nothing, if the command cannot join the group.
   [[nodiscard]] bool add(const Command& command, Arguments arguments, const Cache& cache, unsigned database);
 
-  /// Called when the first commands were committed by themselves. The others may read what those have written.
+  /// Called when the group's first commands have been committed as a step of their own. A later command may read a key
+  /// that those commands have overwritten, so the hold of such a key must return its value.
   void mark_as_continued() {
     for (auto& [name, key] : keys_) {
       if (key.use == KeyUse::overwritten) key.use = KeyUse::read;

@@ -49,7 +49,7 @@ class KeyLocks {
     const bool goes_first = access == Access::plain || lock.resumed == client;
     lock.queue.insert(goes_first ? lock.queue.begin() : lock.queue.end(), {client, access});
   }
-  /// Returns true, and queues the client, if the others own too many keys for this many more.
+  /// Returns true if owning `keys` further keys would exceed `owned_keys_max`. The client then waits in a queue for room.
   [[nodiscard]] bool awaits_room(ClientId client, std::size_t keys) {
     if (is_owner(client) || owned_keys_ + keys <= owned_keys_max) return false;
     awaiting_room_.push_back(client);
