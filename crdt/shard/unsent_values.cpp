@@ -8,7 +8,7 @@ namespace geolru::crdt {
 [[gnu::noinline]] void UnsentValues::add(Place place, std::uint64_t event, const Block& block) noexcept {
   const std::size_t bytes = block.footprint() + overhead_bytes;
   if (bytes > reserve_.share()) return;
-  evict_to_fit(bytes, Reserve::For::values);
+  evict_to_fit(bytes, Reserve::For::values, event < first_expired ? 0 : first_expired);
   if (!reserve_.take(bytes, Reserve::For::values)) return;
   try {
     Values added;  // Allocates the node before anything is changed.
@@ -22,15 +22,15 @@ namespace geolru::crdt {
   publish();
 }
 
-[[gnu::noinline]] void UnsentValues::add_unmerged(Place place, const Block& block) noexcept {
+[[gnu::noinline]] void UnsentValues::add_unmerged(Place place, const Block& block,
+                                                  bool has_expired) noexcept {
   has_had_unmerged_.store(true, std::memory_order_relaxed);
-  add(place, order_of_unmerged(block.stamp()), block);
+  add(place, (has_expired ? first_expired : first_unmerged) + offset_of(block.stamp()), block);
   if (find(place) == nullptr) ++unmerged_dropped_;
 }
 
 void UnsentValues::publish() noexcept {
-  awaits_links_.store(!values_.empty() && values_.begin()->first < order_of_unmerged({}),
-                      std::memory_order_relaxed);
+  awaits_links_.store(!values_.empty() && values_.begin()->first < first_unmerged, std::memory_order_relaxed);
 }
 
 const Block* UnsentValues::find(Place place) const {
@@ -55,16 +55,17 @@ UnsentValues::Values::iterator UnsentValues::erase(Values::iterator value) noexc
 
 void UnsentValues::set_streamed(Streamed streamed) noexcept {
   streamed_ = streamed;
-  const std::uint64_t end = std::min(streamed.next, order_of_unmerged({}));
+  const std::uint64_t end = std::min(streamed.next, first_unmerged);
   for (auto value = values_.begin(); value != values_.end() && value->first < end;)
     value = streamed.covers(value->first, *value->second.block) ? erase(value) : std::next(value);
 }
 
-void UnsentValues::evict_to_fit(std::size_t bytes, Reserve::For use) noexcept {
-  while (!values_.empty() && reserve_.must_drop_values(bytes, use)) {
-    const auto unmerged = values_.lower_bound(order_of_unmerged({}));
-    unmerged_dropped_ += unmerged != values_.end();
-    erase(unmerged != values_.end() ? unmerged : values_.begin());
+void UnsentValues::evict_to_fit(std::size_t bytes, Reserve::For use, std::uint64_t from) noexcept {
+  for (const std::uint64_t first : {first_expired, first_unmerged, std::uint64_t{0}}) {
+    if (first < from || !reserve_.must_drop_values(bytes, use)) return;
+    for (auto value = values_.lower_bound(first);
+         value != values_.end() && reserve_.must_drop_values(bytes, use); value = erase(value))
+      unmerged_dropped_ += first != 0;
   }
 }
 

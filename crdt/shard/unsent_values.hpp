@@ -6,7 +6,8 @@
 //
 // A value with a lineage is *unmerged* until all peers have acknowledged it, and stays that long. Its stub alone would
 // replace a peer's concurrent value without a join. The same holds for the lineage of an emptied hash, whose stub is
-// a tombstone, and for an expired value that alone tells of an earlier erase. A full reserve drops these values first.
+// a tombstone, and for an expired value that alone tells of an earlier erase. A full reserve drops the expired
+// values first, since rate limiters expire in great numbers, and then the other unmerged ones.
 #pragma once
 
 #include <atomic>
@@ -44,12 +45,14 @@ class UnsentValues {
   /// reserve is full, the oldest values of this shard are dropped for it. Without memory it keeps nothing.
   void add(Place place, std::uint64_t event, const Block& block) noexcept;
   /// Like `add`, for an unmerged value.
-  void add_unmerged(Place place, const Block& block) noexcept;
+  void add_unmerged(Place place, const Block& block, bool has_expired = false) noexcept;
   /// Drops the unmerged values up to the stamp `up_to` whose place `is_acknowledged`.
   void release_unmerged(Hlc up_to, auto is_acknowledged) noexcept {
-    for (auto value = values_.lower_bound(order_of_unmerged({}));
-         value != values_.end() && value->first <= order_of_unmerged(up_to);)
-      value = is_acknowledged(value->second.place) ? erase(value) : std::next(value);
+    for (const std::uint64_t first : {first_unmerged, first_expired}) {
+      for (auto value = values_.lower_bound(first);
+           value != values_.end() && value->first <= first + offset_of(up_to);)
+        value = is_acknowledged(value->second.place) ? erase(value) : std::next(value);
+    }
   }
   /// Returns whether a link still needs the value of an entry whose last change is `event`.
   [[nodiscard]] bool is_awaited(std::uint64_t event, const Block& block) const {
@@ -73,7 +76,8 @@ class UnsentValues {
   /// Releases the values that no link needs any more.
   void set_streamed(Streamed streamed) noexcept;
   /// Drops the oldest values while they would exceed their part of the reserve once `use` has taken `bytes`.
-  void evict_to_fit(std::size_t bytes, Reserve::For use) noexcept;
+  /// The values that precede the position `from` stay.
+  void evict_to_fit(std::size_t bytes, Reserve::For use, std::uint64_t from = 0) noexcept;
   void clear() noexcept;
 
   /// Bytes of the reserve that these values take, bookkeeping included.
@@ -97,10 +101,10 @@ class UnsentValues {
   };
   using Values = std::multimap<std::uint64_t, Value>;
 
-  /// The unmerged values follow all events, in the order of their stamps.
-  [[nodiscard]] static constexpr std::uint64_t order_of_unmerged(Hlc stamp) {
-    return std::uint64_t{1} << 63 | stamp.raw >> 1;
-  }
+  /// The unmerged values follow all events, and the expired ones come last. Both are in the order of their stamps.
+  static constexpr std::uint64_t first_unmerged = std::uint64_t{2} << 62,
+                                 first_expired = std::uint64_t{3} << 62;
+  [[nodiscard]] static constexpr std::uint64_t offset_of(Hlc stamp) { return stamp.raw >> 2; }
   void publish() noexcept;
   void erase(Place place) noexcept;
   Values::iterator erase(Values::iterator value) noexcept;

@@ -303,9 +303,12 @@ TEST_CASE("lineage: the stub of a short counter that was extended is no set", "[
   CHECK(heal(a, b, 450) == "1");
 }
 
-TEST_CASE("lineage: expired values take little of the reserve", "[lineage]") {
-  Member member{1};
+TEST_CASE("lineage: expired values fill the reserve, but displace no live one", "[lineage]") {
+  Member member{1, {.capacity_bytes = 1 << 20, .reserve_bytes = 128 << 10}};
   member.store.keep_unacknowledged(std::make_shared<Stamps>());
+  member.write(hash_of({"ann", "1"}), 0);
+  member.write("", 1);
+  REQUIRE(member.record().block);
   for (int i = 0; i < 2'000; ++i) {
     const std::string key = std::to_string(i);
     member.store.erase(key, at(10));
@@ -317,7 +320,8 @@ TEST_CASE("lineage: expired values take little of the reserve", "[lineage]") {
     return !!member.store.show(member.store.hash(std::to_string(i)))->block;
   };
   const auto kept = std::ranges::count_if(std::views::iota(0, 2'000), is_kept);
-  CHECK((kept > 0 && kept < 100));
+  CHECK((kept > 400 && kept < 1'000));
+  CHECK(member.record().block);
 }
 
 TEST_CASE("lineage: an expired value still ends what its creation had ended", "[lineage]") {
