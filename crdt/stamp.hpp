@@ -68,7 +68,7 @@ struct Stamp {
 
 /// Returns whether a record holds a loaded value, perhaps with a new TTL. The value of any other record may have no
 /// source. Among the records with an odd `as_of`, the writer marks these by the second lowest bit of the stamp, which
-/// every relay and snapshot preserves. Releases up to 0.8 leave that bit to chance, so only eviction may rely on it.
+/// every relay and snapshot preserves. Releases up to 0.8 leave that bit to chance, so no merge may rely on it.
 [[nodiscard]] constexpr bool is_loaded(Hlc as_of, Hlc stamp) {
   return as_of.raw % 2 == 1 && stamp.raw % 4 == 2;
 }

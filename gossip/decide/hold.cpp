@@ -11,6 +11,12 @@ bool outlives(const crdt::Operation& write, const crdt::Outgoing& granted, WallM
          write.action != crdt::Operation::Action::expire;
 }
 
+/// A load may have read its source before the commit that the erase announces.
+bool erases_load(const crdt::Operation& write, const crdt::Incoming& later) {
+  return write.action == crdt::Operation::Action::erase && !write.entry.is_hash && later.has_value &&
+         crdt::is_loaded(later.meta.as_of, later.meta.stamp.hlc);
+}
+
 }  // namespace
 
 crdt::Decision Hold::execute(crdt::StoreCore& store, crdt::Operation write, crdt::Execution how,
@@ -31,7 +37,8 @@ crdt::Decision Hold::execute(crdt::StoreCore& store, crdt::Operation write, crdt
       for (const crdt::Tag tag :
            write.action == Action::amend ? granted.block->attributes().tags() : crdt::Tags{})
         moved.entry.tags.add(tag);
-    } else if (!crdt::continues(later, base, granted_at, store.plain_record_rules())) {
+    } else if (!erases_load(write, later) &&
+               !crdt::continues(later, base, granted_at, store.plain_record_rules())) {
       result.outcome = crdt::Outcome::declined;
       break;
     } else if (merges && later.value != base.value && write.entry.is_hash == result.entry->is_hash() &&

@@ -19,7 +19,8 @@ struct Hold {
   Hlc granted_at;
 
   /// Executes a swap of the granted entry. If that entry has only been touched or joined since, the write applies to the
-  /// result. Any other change of the key counts as later than the write, whose outcome is then `declined`.
+  /// result, and an erase also applies to a loaded value. Any other change of the key counts as later than the write,
+  /// whose outcome is then `declined`.
   [[nodiscard]] crdt::Decision execute(crdt::StoreCore& store, crdt::Operation write, crdt::Execution how,
                                        WallMs wall) const;
 };

@@ -33,10 +33,12 @@ void Commit::write_all(bool are_last) {
   end_one();
 }
 
-/// A DEL waits for no decider, and must not lose to a save or a load that has arrived meanwhile.
+/// Returns true for a DEL that waits for no decider, and also erases what has arrived meanwhile. A DEL that depends on the
+/// value, as in the release of a lock, erases only that value. A logout and the invalidation of a row always win.
 bool Commit::erases_anyway(std::string_view key, const Draft& draft) const {
-  return draft.change() == Draft::Change::erased && !draft.is_save() &&
-         (!draft.is_renamed() || node_.keyspace.is_session(key));
+  if (draft.change() != Draft::Change::erased || draft.is_save()) return false;
+  return node_.keyspace.is_session(key) ||
+         (!draft.is_renamed() && (!draft.is_read() || node_.keyspace.is_row(key)));
 }
 
 void Commit::write(const std::string& key, const Draft& draft, bool is_followed) {

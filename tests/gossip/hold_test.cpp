@@ -72,6 +72,22 @@ TEST_CASE("hold: the write merges with an increment, and precedes a set", "[deci
   CHECK(value_of(written) == (is_set ? "100" : "16"));
 }
 
+TEST_CASE("hold: the holder's erase spares a set, but no load", "[decide]") {
+  Held region;
+  const bool is_set = GENERATE(false, true);
+  crdt::Store& store = *region.first.store;
+  const WallMs now = region.wires.now(region.first).wall;
+  is_set ? static_cast<void>(store.set("k", "new", hour, now))
+         : static_cast<void>(store.finish_load(store.begin_load("k", now), "k", "new", hour, now));
+  REQUIRE(region.wires.get(region.first, "k") == "new");
+  const crdt::Operation erase{.key = "k",
+                              .condition = Condition::unchanged,
+                              .action = Action::erase,
+                              .seen = crdt::identify_entry(region.grant.entry.get())};
+  region.await(region.third, region.begin(region.third, erase, {}, region.grant.id));
+  CHECK(region.wires.get(region.first, "k").has_value() == is_set);
+}
+
 TEST_CASE("hold: it outlasts a reset, a drain and the beginning of a shutdown", "[decide]") {
   Held region;
   SECTION("reset") { region.reset_link(); }
@@ -121,8 +137,10 @@ TEST_CASE("decide: an impatient erase and its confirmation share one timeout", "
   const crdt::Operation erase{.key = "k", .action = Action::erase};
   const CallTerms terms{
       .timeout = 100ms, .confirms = true, .manner = {.is_impatient = true, .needs_no_value = true}};
-  CHECK(region.time_of([&] { CHECK(region.call(region.third, erase, terms).outcome == Outcome::written); }) ==
-        250ms);
+  Decision erased;
+  CHECK(region.time_of([&] { erased = region.call(region.third, erase, terms); }) == 250ms);
+  CHECK(erased.outcome == Outcome::written);
+  CHECK(erased.taken);  // The caller has passed no copy.
   CHECK(region.wires.get(region.second, "k") == "-");
   CHECK(region.time_of(
             [&] { CHECK(region.call(region.third, erase, terms).outcome == Outcome::unreachable); }) == 0ms);
