@@ -116,10 +116,7 @@ std::size_t ClientHandler::serve(std::string_view input, Buffer& out) {
     }
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
     has_more_ = out.size() >= output_bytes_per_call || ((is_queued || !input_.empty()) && now >= until);
-    if (!owned_keys) continue;
-    // Pauses this handler briefly, so that the clients that waited for this request's key locks run first.
-    is_held_ = true;
-    node_.mailbox.post([&node = node_, id = client.id] { node.resume(id); });
+    if (owned_keys) yield();
   }
   if (!is_executing_transaction()) stopwatch_.end_transaction(now);
   if (has_more_) replies_.end_lingering();
@@ -128,6 +125,12 @@ std::size_t ClientHandler::serve(std::string_view input, Buffer& out) {
   const std::size_t consumed = input.size() - std::exchange(input_, {}).size();
   if (consumed != 0) client.active_at = node_.now;
   return consumed;
+}
+
+/// Pauses this handler briefly, so that the clients that have waited for its key locks run first.
+void ClientHandler::yield() {
+  is_held_ = true;
+  node_.mailbox.post([&node = node_, id = client.id] { node.resume(id); });
 }
 
 std::size_t ClientHandler::serve_next(std::string_view input, Buffer& out) {

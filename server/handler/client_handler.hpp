@@ -124,6 +124,7 @@ class ClientHandler final : public Caller {
   bool gather(Call& call, const Pipeline& rest);
 
   [[nodiscard]] Holds::Progress acquire_holds();
+  void yield();
   void want_holds(Arguments keys);
   void commit(Call& call, const Pipeline& rest, std::size_t reply_begin);
   /// Runs the command or the current step on the drafts. Returns false if it must run again.
@@ -131,6 +132,7 @@ class ClientHandler final : public Caller {
   [[nodiscard]] bool may_overlap(const Command& command, std::string_view key, std::size_t begin,
                                  std::size_t end);
   [[nodiscard]] bool may_batch_read();
+  [[nodiscard]] bool names_locked_key(const Request& request);
   [[nodiscard]] bool may_join_batch(const Call& call) const;
   [[nodiscard]] bool run_in_batch(Call& call);
   [[nodiscard]] bool prefers_batch(const Command& command, std::string_view key,

@@ -200,6 +200,17 @@ bool ClientHandler::run_in_batch(Call& call) {
   return so_far == nullptr;
 }
 
+/// A SET must not overtake another client's writes of its key, which get their stamps only at the decider.
+bool ClientHandler::names_locked_key(const Request& request) {
+  const Command* const command = request.arguments.empty() ? nullptr : find_command(request.arguments);
+  if (command == nullptr || !command->accepts(request.arguments.size())) return false;
+  bool is_locked = false;
+  command->keys.for_each(request.arguments, [&](std::string_view key) {
+    is_locked = is_locked || !node_.locks.allows(client.id, stored_key(key), KeyLocks::Access::plain);
+  });
+  return is_locked;
+}
+
 /// Writes consecutive plain SETs and MSETs in their order. An EXPIRE among them that names one of their keys is
 /// folded into that key's last set, which spares it a round trip to the decider. Returns 0 if the first request
 /// is no plain set.
@@ -214,6 +225,7 @@ std::size_t ClientHandler::serve_writes(std::string_view input, Buffer& out) {
   std::size_t end = 0;
   do {
     const Request& request = space.request;
+    if (node_.locks.has_writers() && names_locked_key(request)) break;
     if (const auto lifetime =
             entries.size() < batch_writes_max ? as_plain_set(request, entries) : std::nullopt) {
       lifetimes.resize(entries.size(), *lifetime);

@@ -92,9 +92,16 @@ void ClientHandler::want_holds(Arguments keys) {
 
 Holds::Progress ClientHandler::acquire_holds() {
   decision_.end_reservation();
-  const Holds::Progress progress = holds_.acquire();
+  const Holds::Progress progress = holds_.acquire(step_ != nullptr && step_->group);
   if (progress != Holds::Progress::acquired) fetches_.on_waiting();
   is_held_ = progress == Holds::Progress::awaits_clients;
+  if (progress == Holds::Progress::must_split) {
+    steps_.split(holds_.keys_per_part());
+    holds_.release();
+    node_.locks.release(client.id);
+    fetches_.on_served(0, true);
+    yield();
+  }
   return progress;
 }
 

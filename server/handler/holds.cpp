@@ -14,6 +14,9 @@ constexpr Ms hold_age_max{500};
 constexpr unsigned restarts_max = 16;
 /// Deciders that answer too late this often are too slow for holds. With `decide_alone`, the command does without.
 constexpr unsigned silences_max = 5;
+/// Each busy key costs a round trip, so a step on more keys than this may never get them all. It is split sooner.
+constexpr std::size_t narrow_keys_max = 16;
+constexpr unsigned restarts_of_wide_max = 4;
 /// A script may name other keys in each run, such as random ones. After this many runs, further keys are not held.
 constexpr unsigned rounds_of_reads_max = 16, rounds_of_writes_max = 3;
 
@@ -52,14 +55,20 @@ bool Holds::needs_fetch(std::string_view key) const {
                                   node_.cache.presence(key) == KeyPresence::elsewhere);
 }
 
-Holds::Progress Holds::acquire() {
+Holds::Progress Holds::acquire(bool may_split) {
+  may_split = may_split && node_.settings.decide_alone;
   while (unanswered_ == 0) {
+    const bool is_wide = keys_.size() > narrow_keys_max;
+    if (may_split &&
+        (restarts_ + 2 >= restarts_max || (is_wide && restarts_ - silences_ >= restarts_of_wide_max)))
+      return Progress::must_split;
     if (first(State::failed) != keys_.end()) check_outcome(Decided::Outcome::unreachable);
     if (first(State::silent) == keys_.end()) start_over_if_old();
     if (const auto silent = first(State::silent); silent != keys_.end() && is_alone_) {
       silent->second.state = State::skipped;
       silent->second.ticket.is_alone = true;
     } else if (silent != keys_.end() && silences_ == silences_max && node_.settings.decide_alone) {
+      if (may_split) return Progress::must_split;
       give_back(keys_.begin());
       for (Hold& hold : keys_ | std::views::values) hold.state = State::skipped;
     } else if (silent != keys_.end()) {
@@ -85,6 +94,8 @@ Holds::Progress Holds::acquire() {
   }
   return Progress::awaits_deciders;
 }
+
+std::size_t Holds::keys_per_part() const { return silences_ == silences_max ? 1 : keys_.size() / 2; }
 
 bool Holds::is_held(std::string_view key) const {
   const auto found = keys_.find(key);

@@ -46,9 +46,11 @@ class Holds final : public EntrySource {
     suspended,
     awaits_deciders,
     awaits_clients,  ///< KeyLocks will resume the client.
+    must_split,      ///< The keys cannot be held together. The step must become steps of `keys_per_part`.
   };
-  /// Must be called until the keys are acquired. Throws TRYAGAIN if that fails.
-  [[nodiscard]] Progress acquire();
+  /// Must be called until the keys are acquired. Throws TRYAGAIN if that fails. `may_split` is true for a step.
+  [[nodiscard]] Progress acquire(bool may_split);
+  [[nodiscard]] std::size_t keys_per_part() const;
 
   // The entry of a held key is its decider's. Any other comes from the fetches.
   [[nodiscard]] bool knows(std::string_view key) override { return is_held(key) || fetches_.knows(key); }

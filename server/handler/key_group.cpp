@@ -17,7 +17,7 @@ bool KeyGroup::add(const Command& command, Arguments arguments, const Cache& cac
   command.keys.for_each(arguments, [&](std::string_view name) { names.push_back(name); });
   const auto is_new = [&](std::string_view name) { return !keys_.contains(name); };
   const auto added = static_cast<std::size_t>(std::ranges::count_if(names, is_new));
-  const bool is_full = keys_.size() + added > held_keys_max || value_bytes_ > value_bytes_of_group_max;
+  const bool is_full = keys_.size() + added > keys_max_ || value_bytes_ > value_bytes_of_group_max;
   if (names.empty() || (added != 0 && is_full) || !std::ranges::all_of(names, is_plain_key)) return false;
 
   const Need need = command.need_of(arguments);

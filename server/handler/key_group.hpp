@@ -20,6 +20,8 @@ class KeyGroup {
   };
   using Keys = std::map<std::string, Key, std::less<>>;  ///< As the client names them.
 
+  explicit KeyGroup(std::size_t keys_max) : keys_max_{keys_max} {}
+
   /// Returns false, and changes nothing, if the command cannot join the group.
   [[nodiscard]] bool add(const Command& command, Arguments arguments, const Cache& cache, unsigned database);
 
@@ -37,6 +39,7 @@ class KeyGroup {
   [[nodiscard]] const std::vector<std::string>& erased_last() const { return erased_last_; }
 
  private:
+  std::size_t keys_max_;
   Keys keys_;
   std::size_t value_bytes_ = 0;
   std::vector<std::string> erased_last_;

@@ -85,7 +85,7 @@ bool TransactionSteps::may_hold() const {
 /// Examines the commands from `position` up to the first that cannot join them. A step that erases a row stays by itself,
 /// because it ends early if it writes the row again.
 void TransactionSteps::find_group(std::size_t position, std::string_view requests) {
-  Step step{.group = KeyGroup{}, .begin = position, .end = position};
+  Step step{.group = KeyGroup{group_keys_max_}, .begin = position, .end = position};
   std::size_t next = current_;
   Request request;
   for (; const Command* const command = parse_queued(requests.substr(step.end - position), request);
@@ -104,6 +104,11 @@ void TransactionSteps::find_group(std::size_t position, std::string_view request
   step.whole.need = Need::rewrite;
   step.fits_overlap = step.is_unconditional = step.overwrites_first = false;
   group_ = std::move(step);
+}
+
+void TransactionSteps::split(std::size_t keys_max) {
+  group_keys_max_ = keys_max;
+  examined_ = std::exchange(group_, std::nullopt).value().begin;
 }
 
 std::size_t TransactionSteps::end_of_plain_sets(std::size_t position) {

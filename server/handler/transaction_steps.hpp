@@ -64,6 +64,8 @@ class TransactionSteps {
   [[nodiscard]] bool run(Call& whole, std::string_view requests);
   /// Answers every command with `error`, because the step could not be committed.
   void fail(const std::string& error, std::string_view requests, Reply reply);
+  /// Dissolves the step, which has a group. The rest of the transaction forms groups of at most `keys_max` keys.
+  void split(std::size_t keys_max);
   /// Returns the size of the commands that the last `run` or `fail` has answered.
   [[nodiscard]] std::size_t answered_bytes() const { return answered_bytes_; }
 
@@ -91,6 +93,7 @@ class TransactionSteps {
   bool may_need_holds_ = false;
   unsigned flags_ = 0;  // Of all commands.
   std::optional<Step> group_;
+  std::size_t group_keys_max_ = held_keys_max;
   std::size_t examined_ = 0;  // No further group begins before this position.
   std::vector<Step> steps_;   // Only the last one may have a single command.
   std::size_t current_ = 0, first_unbatched_ = 0;

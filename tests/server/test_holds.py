@@ -31,7 +31,7 @@ class Door:
         self.target = stack.enter_context(reserved_port())
         self.listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        self.open = []
+        self.open, self.delay = [], 0
         stack.callback(self.listener.shutdown, socket.SHUT_RDWR)
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -46,11 +46,11 @@ class Door:
             threading.Thread(target=self.carry, args=[far, near], daemon=True).start()
             self.carry(near, far)
 
-    @staticmethod
-    def carry(source, sink):
+    def carry(self, source, sink):
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(1 << 16):
+                time.sleep(self.delay)
                 sink.sendall(data)
             sink.shutdown(socket.SHUT_RDWR)
 
@@ -90,16 +90,21 @@ def check_balances(servers, moved):
         eventually(lambda: client("MGET", *ACCOUNTS) == expected, "the balances")
 
 
+def start_behind(world, doors):
+    servers = [world.start("--region", "eu", "--listen", f"127.0.0.1:{door.target}", "--advertise",
+                           door.address, "--seeds", ",".join(each.address for each in doors))
+               for door in doors]
+    for server in servers:
+        server.wait_for_links(len(doors) - 1)
+        server.wait_until_warm()
+    return servers
+
+
 def test_transfers_stay_whole_through_joins_stops_and_resets(world, pytestconfig):
     seed, moved = pytestconfig.getoption("seed"), collections.Counter()
     with contextlib.ExitStack() as stack:
         doors = [Door(stack) for _ in range(3)]
-        servers = [world.start("--region", "eu", "--listen", f"127.0.0.1:{door.target}", "--advertise",
-                               door.address, "--seeds", ",".join(each.address for each in doors))
-                   for door in doors]
-        for server in servers:
-            server.wait_for_links(2)
-            server.wait_until_warm()
+        servers = start_behind(world, doors)
         with transferring(servers[:2], seed, moved):
             for restarts in random.Random(seed).sample([True, False] * 3, 6):
                 time.sleep(0.3)
@@ -111,6 +116,38 @@ def test_transfers_stay_whole_through_joins_stops_and_resets(world, pytestconfig
                 for door in doors:
                     door.reset()
         check_balances(servers, moved)
+        world.stop()
+
+
+def test_a_transaction_is_split_if_its_deciders_are_too_slow_for_holds(world):
+    with contextlib.ExitStack() as stack:
+        doors = [Door(stack) for _ in range(2)]
+        servers = start_behind(world, doors)
+        for door in doors:
+            door.delay = 0.26
+        steps = [["MULTI"], *(["INCR", key] for key in ACCOUNTS), ["EXEC"]]
+        replies = race(servers, lambda client: client.pipeline(steps)[-1], clients_each=1)
+        assert sorted(replies) == [1] * 6 + [2] * 6
+        world.stop()
+
+
+def test_the_release_of_a_lock_spares_a_set_that_crosses_it(world):
+    release = "if redis.call('GET', KEYS[1]) == 'old' then redis.call('DEL', KEYS[1]) end " \
+              "return redis.call('INCR', KEYS[2])"
+    with contextlib.ExitStack() as stack:
+        doors = [Door(stack) for _ in range(2)]
+        here = start_behind(world, doors)[0]
+        releasing, setting = here.connect(), here.connect()
+        keys = [f"lock:{i}" for i in range(16)]
+        setting.pipeline([["SET", key, "old"] for key in keys])
+        for door in doors:
+            door.delay = 0.01
+        for number, key in enumerate(keys):
+            releasing.send(encode("EVAL", release, 2, key, f"releases:{key}"))
+            time.sleep(0.025 if number % 2 else 0.005)  # During the writes, or during the holds.
+            setting("SET", key, "new")
+            assert releasing.read() == 1
+        assert setting("MGET", *keys) == [b"new"] * len(keys)
         world.stop()
 
 
