@@ -81,6 +81,12 @@ endif
 if hiredis_dep.found()
   bench_targets += executable('bench-clients', 'clients_main.cpp', dependencies : hiredis_dep, build_by_default : false)
 endif
+if leveldb_dep.found() and hiredis_dep.found()
+  bench_targets += executable('bench-wide', 'wide/c_calls.cpp', 'wide/cpp_calls.cpp', 'wide/hiredis_calls.cpp',
+    'wide/leveldb_calls.cpp', 'wide/main.cpp', 'wide/serve.cpp',
+    dependencies : [lib_dep, leveldb_dep, hiredis_dep, threads_dep], include_directories : root_inc,
+    implicit_include_directories : false, build_by_default : false)
+endif
 nfq_dep = dependency('libnetfilter_queue', required : false)
 if nfq_dep.found()
   bench_targets += executable('bench-delay', 'replication/delay_main.cpp', dependencies : nfq_dep,
