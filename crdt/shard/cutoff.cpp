@@ -55,7 +55,7 @@ std::span<Index::Cell> Cutoff::gather(std::size_t met, std::size_t parts, std::u
   std::ranges::nth_element(ages, ages.begin() + rank);
   age_ = std::min(ages[rank], ticks::age_max / 2);
   cutoff_ = (tick - age_) & ticks::mask;
-  groups_left_ = std::max(index_.groups() / samples_per_pass, size * index_.groups() / index_.size());
+  groups_left_ = std::max(index_.groups() / samples_per_pass, 3 * size * index_.groups() / index_.size());
 
   constexpr std::uint64_t one_pass = std::uint64_t{1} << 32;
   const std::uint64_t passes =

@@ -2,6 +2,7 @@
 // faster than their budget can hold them. Guarded by the shard's lock.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -46,6 +47,12 @@ class EvictionFingerprints {
     added_ = 0;
     has_turned_over_ = true;
     note_overflow(now);
+  }
+  /// For a local cache, whose fingerprints only tell `CallerStore::explain` that a key was evicted.
+  void add_to_explain(Place place, WallMs written) {
+    if (bytes() == 0) filter_.fit(options_.stubs.fingerprint_bytes / Ghosts::bytes_per_key);
+    filter_.add(place);
+    wanted_until_ = std::max(wanted_until_, written);
   }
   /// Returns whether the fingerprints would have filled the budget as stubs, since this call last returned true.
   [[nodiscard]] bool take_turnover() { return std::exchange(has_turned_over_, false); }

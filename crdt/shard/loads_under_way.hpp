@@ -18,14 +18,16 @@ class LoadsUnderWay {
   /// nothing has changed.
   [[nodiscard]] std::uint64_t enter(KeyHash hash, Version held) {
     if (good_.size() >= limits::loads_per_shard_max) return 0;
-    good_.emplace(hash, UnderWay{last_ticket_ + 1, held});
+    if (spare_) spare_.key() = hash;
+    const auto load = spare_ ? good_.insert(std::move(spare_)) : good_.emplace(hash, UnderWay{});
+    load->second = {last_ticket_ + 1, held};
     return ++last_ticket_;
   }
   /// Unregisters a load. Returns false if the load was void.
   bool leave(KeyHash hash, std::uint64_t ticket) {
     const auto load = find(hash, ticket);
     if (load == good_.end()) return false;
-    good_.erase(load);
+    spare_ = good_.extract(load);
     return true;
   }
   /// Returns whether the load is under way and not void.
@@ -59,7 +61,8 @@ class LoadsUnderWay {
     for (auto it = begin; it != end;) it = it->second.held == held ? std::next(it) : good_.erase(it);
   }
 
-  Loads good_;  // Only the range of one key is ever iterated.
+  Loads good_;              // Only the range of one key is ever iterated.
+  Loads::node_type spare_;  // Saves the next load an allocation.
   std::uint64_t last_ticket_ = 0;
 };
 

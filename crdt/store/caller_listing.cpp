@@ -96,6 +96,8 @@ Explanation CallerStore::explain_slot(std::string_view key, WallMs wall) {
             .absence = Absence::too_large,
             .meta = *load,
             .provenance = Provenance::loaded};
+  if (!known && locked.shard.stubs().fingerprints().contains(locked.key.place))
+    return {.state = Explanation::State::absent, .absence = Absence::evicted, .meta = {}};
   if (!known) return {};
   Explanation explanation{.absence = known.absence(), .meta = locked.meta()};
   explanation.provenance = known.cell ? known.block()->provenance() : known.stub->provenance;

@@ -23,7 +23,7 @@ struct Explanation {
   };
   State state = State::unknown;
   Absence absence = Absence::never_came;
-  Meta meta;       ///< The write that won here, unless the state is `unknown`.
+  Meta meta;       ///< The write that won here. Empty if the key is unknown, or has left only a fingerprint.
   Ms stale_for{};  ///< The part of the write's TTL that follows its logical expiry.
   /// If the state is `cleared`, the stamp of the clear. The members below then describe the clear too.
   Stamp cleared_by = {};

@@ -12,8 +12,9 @@
 namespace geolru::crdt {
 namespace {
 
-/// A batch of evictions frees up to 1/4096 of the capacity more than is needed.
-constexpr std::size_t slack_share = 4'096;
+/// A batch of evictions frees up to 1/4096 of the capacity more than is needed, and in a local cache, 1/200
+/// of the entries.
+constexpr std::size_t slack_share = 4'096, local_slack_share = 200;
 constexpr std::size_t slack_bytes_max = 16 * 1'024;
 /// The store checks whether to compact each time that 1/128 of the capacity has been written.
 constexpr std::size_t check_interval_share = 128;
@@ -29,6 +30,8 @@ Hlc end_before(std::string_view lineage) {
 constexpr std::size_t stub_bytes_min = 256;
 /// The fingerprints of evicted keys take this fraction of the capacity. About as many fit as stubs into their budget.
 constexpr std::size_t fingerprints_share = 64;
+/// A shard of a local cache explains about its last 32,000 evictions.
+constexpr std::size_t explaining_bytes_max = 64 * 1'024;
 
 /// One shard per MiB, so that a small cache has a single LRU order, and at least 512 entries per shard.
 std::size_t shards_for(const StoreOptions& options) {
@@ -54,12 +57,13 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
   // Young stubs may take half of the bytes: beyond that the cache would hold nothing else for a while.
   // Kept values may take the same, so beside them the stubs get a quarter.
   const std::size_t room = (options.capacity_bytes - std::min(rings, options.capacity_bytes)) / shards;
-  StubBudget budget{
-      .bytes = options.capacity_bytes / share / shards,
-      .bytes_hard = std::max(room / (options.key_rules.keeps_any() ? 4 : 2), stub_bytes_min),
-      .bytes_hard_beside_kept = std::max(room / 4, stub_bytes_min),
-      .age_min = options.replicated ? options.stub_age_min : Ms{0},
-      .fingerprint_bytes = options.replicated ? options.capacity_bytes / fingerprints_share / shards : 0};
+  StubBudget budget{.bytes = options.capacity_bytes / share / shards,
+                    .bytes_hard = std::max(room / (options.key_rules.keeps_any() ? 4 : 2), stub_bytes_min),
+                    .bytes_hard_beside_kept = std::max(room / 4, stub_bytes_min),
+                    .age_min = options.replicated ? options.stub_age_min : Ms{0},
+                    .fingerprint_bytes = options.capacity_bytes / fingerprints_share / shards};
+  if (!options.replicated)
+    budget.fingerprint_bytes = std::min(budget.fingerprint_bytes, explaining_bytes_max);
   if (options.stub_slots) {
     budget.count = *options.stub_slots / shards;
     budget.bytes = budget.bytes_hard;
@@ -97,11 +101,12 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
   const std::size_t count = options.shards != 0 ? options.shards : shards_for(options);
   shard_mask_ = count - 1;
   const std::size_t events = ring_events_for(options, count);
-  // A store with a single shard evicts no more than is needed.
   if (count > 1) {
     sizes_.slack = {.bytes = std::min(options.capacity_bytes / slack_share, slack_bytes_max),
                     .entries = std::min(options.capacity_entries / slack_share, evictions_per_hold)};
   }
+  if (!options.replicated)
+    sizes_.slack.entries = std::min(options.capacity_entries / local_slack_share, evictions_per_hold);
   unowned_budget_ = std::make_unique<UnownedBudget>(options.capacity_bytes, options.capacity_entries, count);
   const ShardOptions shard{.ring_events = events,
                            .stubs = stub_budget_for(options, count),

@@ -73,7 +73,7 @@ Why Cache::Impl::why(std::string_view key) {
   const crdt::Version version = explanation.meta.version();
   const crdt::Stamp winner =
       explanation.cleared_by.hlc.is_zero() ? explanation.meta.stamp : explanation.cleared_by;
-  if (why.state != Why::State::never_seen) {
+  if (!winner.hlc.is_zero()) {
     why.came = static_cast<Why::Came>(explanation.provenance);
     why.origin = to_hexadecimal(winner.origin);
     why.written = to_time(winner.hlc.ms());
@@ -113,7 +113,7 @@ std::string to_string(const Why& why) {
   static constexpr std::array ways{"here",      "by a loader here", "streamed", "relayed",
                                    "caught up", "resynced",         "fetched",  "restored"};
   std::string text = states[static_cast<std::size_t>(why.state)];
-  if (why.state != Why::State::never_seen) {
+  if (!why.origin.empty()) {
     // A write may be stamped a little ahead of the clock.
     const auto age = std::max(
         std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now() - why.written),

@@ -388,7 +388,7 @@ TEST_CASE_METHOD(
     FullMember,
     "snapshot: a full member gets all its values back, and then evicts its neighbours' keys first",
     "[snapshot]") {
-  const int writes = GENERATE(range(4'000, 8'000, 500));
+  const int writes = GENERATE(range(3'500, 7'500, 500));  // The restored tables are larger at these sizes.
   CAPTURE(writes);
   restart_after(writes);
   for (int i = 0; i < 10; ++i) after.sweep(1'000, saved_at + restart.max_age);

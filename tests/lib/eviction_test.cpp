@@ -20,6 +20,20 @@ TEST_CASE("eviction: s3fifo is chosen by its name, and keeps what was read throu
   CHECK(cache.contains("read") == (name != "lru"));
 }
 
+TEST_CASE("eviction: a full local cache holds 99 % of its entries at all times", "[lib]") {
+  const std::size_t capacity = GENERATE(99U, 200U, 1'000U, 3'000U);
+  Cache cache{{.capacity_entries = capacity}};
+  std::size_t fewest = capacity, most = 0;
+  for (std::size_t i = 0; i < capacity + 500; ++i) {
+    cache.set(std::to_string(i), "v");
+    const std::size_t entries = cache.stats().entries;
+    most = std::max(most, entries);
+    if (i >= capacity) fewest = std::min(fewest, entries);
+  }
+  CHECK(most == capacity);
+  CHECK(fewest * 100 >= capacity * 99);
+}
+
 TEST_CASE("eviction: the bytes stay within the capacity while the sweep evicts for a large value", "[lib]") {
   using Clock = std::chrono::steady_clock;
   Cache cache{{.capacity_bytes = 8 << 20, .listen = "127.0.0.1:0"}};

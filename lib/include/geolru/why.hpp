@@ -22,8 +22,9 @@ struct Why {
     expired,     ///< Its time to live is over. It may still be held for `stale_if_error`.
     erased,      ///< `erase` won.
     cleared,     ///< It is older than a `clear`. All members below but `expires` describe that clear.
-    /// Evicted for lack of memory. A read fetches it again. A local cache of more than about a thousand
-    /// entries may forget evictions at once.
+    /// Evicted for lack of memory. A read fetches it again. A local cache, and a member in a flood, remember
+    /// only a short hash of the key: `origin` is then empty, and an unknown key rarely has that hash, too.
+    /// A local cache of more than about a thousand entries may forget evictions at once.
     evicted,
     /// The value came from another node, and was not stored because it would have displaced entries that are
     /// read here. A read fetches it.
@@ -53,7 +54,7 @@ struct Why {
 
   State state = State::never_seen;
 
-  // -- Of the write that won here; empty where the state is `never_seen` ---------------------------------
+  // -- Of the write that won here; empty where the write is not remembered -------------------------------
 
   Came came = Came::written;
   std::string writer = {};  ///< `Options::name` of the writer; empty: no longer known.

@@ -55,7 +55,7 @@ TEST_CASE("s3fifo: a key that returns soon after its eviction skips the small qu
 TEST_CASE("s3fifo: entries that are no longer read give way to those that are", "[eviction]") {
   const int entries = GENERATE(1, 2, 30, 400);
   CAPTURE(entries);
-  WithS3Fifo cache{static_cast<std::size_t>(entries)};
+  WithS3Fifo cache{static_cast<std::size_t>(entries), entries >= 200};  // A local one would evict in pairs.
   for (int round = 0; round < 8; ++round) cache.request("old", entries);
   const int wanted = (entries + 1) / 2;
   for (int round = 0; round < 8; ++round) {
