@@ -151,6 +151,7 @@ struct Claimed {
   ClaimId id{};
   crdt::BlockRef value = {};  ///< The loader's result, for Answer::shared. Null if it found nothing.
   bool was_fetched = false;   ///< The previous loader already asked the peers in vain, so skip the fetch.
+  bool is_fetching = false;   ///< The engine has begun the claim's fetch, so a FetchEnded follows.
 };
 using Output = std::variant<Resolve, Dial, Send, Disconnect, Log, FetchEnded, Claimed, Decision, Confirmed>;
 

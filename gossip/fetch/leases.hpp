@@ -28,7 +28,10 @@ class LoadLeases : Component {
              const LargeValueTransfers& transfers, Sender& sender)
       : Component{context}, replica_{replica}, cluster_{cluster}, transfers_{transfers}, sender_{sender} {}
 
-  void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken, LoaderTime load_time);
+  void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken, LoaderTime load_time,
+             std::optional<FetchRequest> fetch = std::nullopt);
+  /// Returns the fetches of the claims that were granted since the last call. The caller must begin them.
+  [[nodiscard]] std::vector<FetchRequest> take_fetches() { return std::exchange(fetches_, {}); }
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Tells `owner` that this node's lease has ended, after a full send window had delayed that message.
   void send_deferred_end(Now now, crdt::KeyHash hash, Link& owner);
@@ -73,6 +76,7 @@ class LoadLeases : Component {
       Ticket ticket = 0;
       SteadyMs deadline{};         // When the caller stops waiting, and loads without the lease.
       bool reports_taken = false;  // The caller has yet to be told if another node holds the lease.
+      std::optional<FetchRequest> fetch = std::nullopt;  // See MemberEngine::claim().
     };
 
     Phase phase = Phase::requesting;
@@ -156,6 +160,7 @@ class LoadLeases : Component {
   const ClusterState& cluster_;
   const LargeValueTransfers& transfers_;
   Sender& sender_;
+  std::vector<FetchRequest> fetches_;
   Ticket last_ticket_ = 0;
   std::uint64_t last_lease_ = 0;
   // Invariant: at most limits::claims_max keys, each with at most as many waiters.

@@ -63,8 +63,10 @@ std::size_t Loop::fetch(std::span<const FetchRequest> requests) {
   return state_->driver ? state_->driver->fetch(requests) : 0;
 }
 
-void Loop::claim(crdt::KeyHash hash, ClaimId id, LoaderTime load_time) {
-  const auto call = [&](Engine& engine, Now now) { as_member(engine).claim(now, hash, id, true, load_time); };
+void Loop::claim(crdt::KeyHash hash, ClaimId id, LoaderTime load_time, std::optional<FetchRequest> fetch) {
+  const auto call = [&](Engine& engine, Now now) {
+    as_member(engine).claim(now, hash, id, true, load_time, std::move(fetch));
+  };
   with_engine(std::cref(call));
 }
 

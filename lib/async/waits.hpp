@@ -45,13 +45,13 @@ class Waits {
     typename std::multimap<Key, Wait*>::iterator place_;
   };
 
-  /// Wakes every call that waits for `key`.
-  void answer(Key key, const Answer& answer) {
+  /// Answers every call that waits for `key`. Unless it `wakes` them, something else must do so.
+  void answer(Key key, const Answer& answer, bool wakes = true) {
     const crdt::Lock lock{mutex_};
     for (auto [each, end] = all_.equal_range(key); each != end; ++each) {
       Wait& wait = *each->second;
       wait.answer_ = answer;
-      wait.waker_.wake();
+      if (wakes) wait.waker_.wake();
     }
   }
   /// Ends all present and future waits without an answer.

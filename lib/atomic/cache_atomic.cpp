@@ -115,6 +115,10 @@ gossip::CallRequest swap_request(Core& core, std::string_view key, const std::op
   return request;
 }
 
+gossip::Decision decide_blocking(Core& core, const gossip::CallRequest& request) {
+  return core.is_local() ? core.decide_here(request) : run_blocking<DecisionRequest>(core, request);
+}
+
 Decided::Outcome outcome_of(const gossip::Decision& decision) {
   switch (decision.outcome) {
     case crdt::Outcome::written:
@@ -206,21 +210,20 @@ void Cache::confirm_async(WriteToken token, ConfirmCallback done) {
 // -- Atomic calls ------------------------------------------------------------------------------------
 
 Decided Cache::add(std::string_view key, std::string_view value, const AtomicOptions& options) {
-  return Impl::to_decided(run_blocking<DecisionRequest>(impl(), add_request(impl(), key, value, options)));
+  return Impl::to_decided(decide_blocking(impl(), add_request(impl(), key, value, options)));
 }
 
 Decided Cache::take(std::string_view key, const AtomicOptions& options) {
   if (options.can_read) return modify_with(key, nullptr, options);
-  return Impl::to_decided(run_blocking<DecisionRequest>(impl(), take_request(impl(), key, options)));
+  return Impl::to_decided(decide_blocking(impl(), take_request(impl(), key, options)));
 }
 
 Decided Cache::increment(std::string_view key, std::int64_t amount, const AtomicOptions& options) {
-  return Impl::to_decided(
-      run_blocking<DecisionRequest>(impl(), increment_request(impl(), key, amount, options)));
+  return Impl::to_decided(decide_blocking(impl(), increment_request(impl(), key, amount, options)));
 }
 
 Decided Cache::expire(std::string_view key, std::chrono::milliseconds ttl, const AtomicOptions& options) {
-  return Impl::to_decided(run_blocking<DecisionRequest>(impl(), expire_request(impl(), key, ttl, options)));
+  return Impl::to_decided(decide_blocking(impl(), expire_request(impl(), key, ttl, options)));
 }
 
 Decided Cache::modify_with(std::string_view key, ValueChange change, const AtomicOptions& options) {
@@ -232,8 +235,9 @@ Decided Cache::modify_with(std::string_view key, ValueChange change, const Atomi
 
 Swapped Cache::swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
                     const AtomicOptions& options) {
-  return impl().to_swapped(
-      run_blocking<DecisionRequest>(impl(), swap_request(impl(), key, seen, change, options)));
+  gossip::Decision decision = decide_blocking(impl(), swap_request(impl(), key, seen, change, options));
+  if (change.needs_no_value) decision.entry = {};
+  return impl().to_swapped(std::move(decision));
 }
 
 std::optional<std::int64_t> Cache::count(std::string_view name, std::int64_t amount,

@@ -33,11 +33,11 @@ gossip::SteadyMs next_poll(Core& core, gossip::CallId id, gossip::SteadyMs& dead
 Poll DecisionRequest::advance(Waker& waker) {
   if (!wait_) {
     request_.operation = operation_.view();
-    const WriteThrottle::Permit permit{core_.throttle, operation_.bytes()};
     if (core_.is_local()) {
-      if (is<gossip::forwarded::Decide>(forwarded_)) decide_here();
+      if (is<gossip::forwarded::Decide>(forwarded_)) decision_ = core_.decide_here(request_);
       return finished;
     }
+    const WriteThrottle::Permit permit{core_.throttle, operation_.bytes()};
     wait_.emplace(core_.decisions, request_.id, waker);
     decision_.outcome = Outcome::unknown;
     if (std::optional<gossip::Decision> decision = core_.role().submit(request_, forwarded_)) {
@@ -50,15 +50,9 @@ Poll DecisionRequest::advance(Waker& waker) {
   if (std::optional<gossip::Decision> decision = wait_->take_answer()) {
     decision_ = *std::move(decision);
   } else if (request_.terms.alone_if_unreachable) {
-    decide_here();
+    decision_ = core_.decide_here(request_);
   }
   return finished;
-}
-
-void DecisionRequest::decide_here() {
-  decision_ = core_.execute_here(request_.operation, {.copy = request_.copy.get()});
-  decision_.id = request_.id;
-  decision_.was_alone = true;
 }
 
 // -- Modifying ---------------------------------------------------------------------------------------

@@ -36,7 +36,6 @@ class DecisionRequest {
 
  private:
   [[nodiscard]] Poll advance(Waker& waker);
-  void decide_here();
 
   Core& core_;
   gossip::CallRequest request_;

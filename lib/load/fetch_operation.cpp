@@ -23,6 +23,12 @@ FetchOperation::FetchOperation(Core& core, std::span<const Miss> misses, Then th
   begin_round(misses);
 }
 
+FetchOperation::FetchOperation(Core& core, const Miss& miss, gossip::FetchId id, Waker& waker,
+                               gossip::SteadyMs deadline)
+    : core_{core}, then_{Then::loads}, waker_{waker}, deadline_{deadline}, has_waited_{true} {
+  requests_.emplace_back(miss, core_.fetches, id, waker_);
+}
+
 /// Requests as many values as the loop accepts at once.
 void FetchOperation::begin_round(std::span<const Miss> misses) {
   std::vector<gossip::FetchRequest> wanted;

@@ -22,8 +22,13 @@ class FetchOperation {
   FetchOperation(Core& core, std::span<const Miss> misses, Then then, Waker& waker,
                  gossip::SteadyMs deadline = no_deadline);
 
+  /// Awaits the fetch `id` of a load, which the engine may begin when it gets the key's lease. It must not be
+  /// polled before that, and ends at `deadline`.
+  FetchOperation(Core& core, const Miss& miss, gossip::FetchId id, Waker& waker, gossip::SteadyMs deadline);
+
   /// Fills in the values that have come.
   [[nodiscard]] Poll poll();
+  [[nodiscard]] gossip::SteadyMs deadline() const { return deadline_; }
 
  private:
   struct Request {

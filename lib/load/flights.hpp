@@ -126,14 +126,14 @@ class Flights {
  private:
   struct KeyHasher {
     using is_transparent = void;
-    std::size_t operator()(std::string_view key) const { return std::hash<std::string_view>{}(key); }
+    std::size_t operator()(std::string_view key) const { return crdt::hash_content(key); }
   };
+  using Newest = std::unordered_map<std::string, std::shared_ptr<Flight>, KeyHasher, std::equal_to<>>;
 
   struct alignas(64) Part {
-    crdt::Mutex mutex;  // Taken before the lock of a store's shard.
-    /// The newest flight of each key.
-    std::unordered_map<std::string, std::shared_ptr<Flight>, KeyHasher, std::equal_to<>> flights
-        GUARDED_BY(mutex);
+    crdt::AdaptiveMutex mutex;                  // Taken before the lock of a store's shard.
+    Newest flights GUARDED_BY(mutex);           ///< The newest flight of each key.
+    Newest::node_type spare GUARDED_BY(mutex);  ///< Saves the next flight two allocations.
   };
 
   [[nodiscard]] Part& part_of(std::string_view key) {

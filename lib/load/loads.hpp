@@ -49,8 +49,11 @@ class Loads {
     return try_verify(key, policy_.verify_share_of(options), found);
   }
 
-  /// Passes the engine's answer to the load that has claimed a lease.
-  void on_claimed(const gossip::Claimed& claimed) { claims_.answer(claimed.id, claimed); }
+  /// Passes the engine's answer to the load that has claimed a lease. If a fetch has begun, its end wakes the
+  /// load.
+  void on_claimed(const gossip::Claimed& claimed) {
+    claims_.answer(claimed.id, claimed, !claimed.is_fetching);
+  }
   /// Ends all waits for leases.
   void end_claims() { claims_.end_all(); }
 

@@ -10,7 +10,7 @@ Poll MemberLoad::claim_refresh() {
   if (!claim_wait_) {
     if (is_verification() || !core_.may_ask() || !uses_leases()) return finished;
     if (!has_turn()) return no_deadline;
-    claim_lease();
+    claim_lease(false);
   }
   std::optional<gossip::Claimed> claimed;
   const Poll until = await_lease(claimed);
@@ -23,11 +23,11 @@ Poll MemberLoad::claim_refresh() {
 
 Poll MemberLoad::ask(bool may_share) {
   if (phase_ == Phase::joined) {
-    if (!may_share || refresh_ || is_forced_ || !core_.may_ask()) return finished;
+    if (!may_share || refresh_ || is_forced_ || !core_.may_ask() || core_.port.is_alone()) return finished;
     if (!has_turn()) return no_deadline;
     phase_ = Phase::asking;
     if (uses_leases()) {
-      claim_lease();
+      claim_lease(core_.role().is_worth_fetching(miss_, false));
     } else {
       fetching_.emplace(core_, std::span{&miss_, 1}, FetchOperation::Then::loads, waker_);
     }
@@ -54,13 +54,19 @@ Poll MemberLoad::ask(bool may_share) {
   return finished;
 }
 
-void MemberLoad::claim_lease() {
-  claimed_at_ = core_.port.steady();
+void MemberLoad::claim_lease(bool fetches) {
   step_began_ = core_.port.uptime();
+  claimed_at_ = gossip::SteadyMs{std::chrono::floor<crdt::Ms>(step_began_)};
   is_lease_taken_ = false;
   const auto id = core_.next_id<gossip::ClaimId>();
   claim_wait_.emplace(loads_.claims_, id, waker_);
-  engine_.claim(core_.store.hash(miss_.key), id, loads_.average_time());
+  std::optional<gossip::FetchRequest> fetch;
+  if (fetches) {
+    fetch = core_.fetch_request(miss_, true);
+    fetching_.emplace(core_, miss_, fetch->id, waker_,
+                      claimed_at_ + std::min(loads_.wait_max_, 2 * core_.fetch_timeout));
+  }
+  engine_.claim(core_.store.hash(miss_.key), id, loads_.average_time(), std::move(fetch));
   claim_ = id;
 }
 
@@ -73,15 +79,21 @@ Poll MemberLoad::await_lease(std::optional<gossip::Claimed>& answer) {
   }
   // The engine answers within `load_wait`, unless the loop thread is held up.
   const gossip::SteadyMs give_up_at = claimed_at_ + loads_.wait_max_ + core_.fetch_timeout;
-  if (!answer && core_.may_ask() && core_.port.steady() < give_up_at) return give_up_at;
+  if (const gossip::SteadyMs now = answer ? give_up_at : core_.port.steady();
+      core_.may_ask() && now < give_up_at)
+    return fetching_ && now < fetching_->deadline() ? fetching_->deadline() : give_up_at;
   claim_wait_.reset();
-  core_.note_wait(step_began_);
+  if (!answer || !answer->is_fetching) {
+    fetching_.reset();
+    core_.note_wait(step_began_);
+  }
   if (answer && answer->answer != Answer::granted) claim_.reset();
   if (!answer) answer = gossip::Claimed{.answer = Answer::alone};
   return finished;
 }
 
 void MemberLoad::on_claimed(const gossip::Claimed& claimed) {
+  if (claimed.is_fetching) return;
   if (claimed.answer == Answer::shared) {
     // A stored value comes from the write that overtook the shared load, or from a later load.
     if (core_.held.take(miss_) || !claimed.value) return complete();
@@ -112,7 +124,11 @@ crdt::BlockRef MemberLoad::write(std::string_view value, const EntryTerms& terms
   auto written = core_.store.finish_load(*std::move(seat_.load), miss_.key, value, terms.ttl,
                                          core_.port.wall(), terms.attributes, source);
   if (!written) return {};
+  // The end of the lease has the value streamed, together with those of other loads.
+  const bool puts_wake_off =
+      claim_ && (std::exchange(written->wake, false) || core_.owes_wake.exchange(false));
   core_.on_write(*written);
+  if (puts_wake_off) core_.owes_wake.store(true, std::memory_order_relaxed);
   return std::move(written->block);
 }
 

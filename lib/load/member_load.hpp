@@ -23,9 +23,9 @@ class MemberLoad final : public KeyLoad {
 
   /// A load needs a lease even while this node owns every key, if other owners or followers may load it too.
   [[nodiscard]] bool uses_leases() const {
-    return core_.store.has_other_owners() || (loads_.serves_followers_ && !core_.port.is_alone());
+    return (core_.store.has_other_owners() || loads_.serves_followers_) && !core_.port.is_alone();
   }
-  void claim_lease();
+  void claim_lease(bool fetches);
   [[nodiscard]] Poll await_lease(std::optional<gossip::Claimed>& answer);
   void on_claimed(const gossip::Claimed& claimed);
   [[nodiscard]] crdt::BlockRef write(std::string_view value, const EntryTerms& terms);

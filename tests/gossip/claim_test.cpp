@@ -26,6 +26,36 @@ TEST_CASE_METHOD(Region, "claim: of all nodes that miss a key one loads, and the
   CHECK(sum(&EngineStats::rights_timed_out) == 0);
 }
 
+TEST_CASE_METHOD(Region, "claim: only the holder of the lease begins the fetch of its claim", "[gossip]") {
+  const std::size_t rank = GENERATE(0U, 1U);  // The owner grants its own lease without a message.
+  Wires::Node& holder = *ranked("k")[rank];
+  Wires::Node& waits = *ranked("k")[2];
+  for (Wires::Node* node : {&holder, &waits}) {
+    wires.claim(*node, "k", true);
+    wires.run(10ms);
+  }
+  REQUIRE(answer(holder) == Answer::granted);
+  CHECK(holder.claimed.back().is_fetching);
+  REQUIRE(holder.fetched.size() == 1);
+  CHECK_FALSE(holder.fetched.front().found);
+  load(holder, "k", "v");
+  wires.run(5ms);
+  CHECK(answer(waits) == Answer::found);
+  CHECK(waits.fetched.empty());
+}
+
+TEST_CASE_METHOD(Region, "claim: the end of a lease has the loaded value streamed", "[gossip]") {
+  Wires::Node& holder = *ranked("k")[0];
+  wires.claim(holder, "k");
+  wires.run(5ms);
+  REQUIRE(answer(holder) == Answer::granted);
+  crdt::Store& store = *holder.store;
+  REQUIRE(store.finish_load(store.begin_load("k", wires.wall(holder)), "k", "v", hour, wires.wall(holder)));
+  wires.end_claim(holder, "k", LoadResult::of("v"));
+  wires.run(4ms);
+  for (Wires::Node* node : nodes) CHECK(wires.get(*node, "k") == "v");
+}
+
 TEST_CASE_METHOD(Region, "claim: a value at the keeper is the answer", "[gossip]") {
   Wires::Node& owner = *ranked("k")[0];
   Wires::Node& asks = *ranked("k")[2];

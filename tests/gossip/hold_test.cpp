@@ -85,7 +85,7 @@ TEST_CASE("hold: the holder's erase spares a set, but no load", "[decide]") {
                               .action = Action::erase,
                               .seen = crdt::identify_entry(region.grant.entry.get())};
   region.await(region.third, region.begin(region.third, erase, {}, region.grant.id));
-  CHECK(region.wires.get(region.first, "k").has_value() == is_set);
+  CHECK(region.wires.get(region.first, "k") == (is_set ? "new" : "-"));
 }
 
 TEST_CASE("hold: it outlasts a reset, a drain and the beginning of a shutdown", "[decide]") {

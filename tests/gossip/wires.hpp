@@ -159,10 +159,13 @@ class Wires {
     wait(node, {{node.store->clock().last(), node.origin()}, Wait::Goal::acknowledged, {.regions = 99}, 1ms});
   }
 
-  /// A reader wants to load a key.
-  ClaimId claim(Node& node, std::string_view key) {
+  /// A reader wants to load a key. With `fetches`, a fetch of the key goes with the claim.
+  ClaimId claim(Node& node, std::string_view key, bool fetches = false) {
     const ClaimId id{++node.claims};
-    act(node, [&](Engine& engine, Now at) { as_member(engine).claim(at, node.store->hash(key), id); });
+    const crdt::KeyHash hash = node.store->hash(key);
+    std::optional<FetchRequest> fetch;
+    if (fetches) fetch = {.hash = hash, .id = FetchId{node.claims}, .purpose = FetchPurpose::load};
+    act(node, [&](Engine& engine, Now at) { as_member(engine).claim(at, hash, id, false, {}, fetch); });
     return id;
   }
   /// Ends the claim that was granted last.

@@ -42,7 +42,8 @@ class Overtaken final : gossip::CombinedCacheToEnginePort, public Core {
   void with_member(const std::function<void(gossip::MemberEngine&, gossip::Now)>&) override {}
   void log(gossip::Log) override {}
   std::size_t fetch(std::span<const gossip::FetchRequest>) override { return 0; }
-  void claim(crdt::KeyHash, gossip::ClaimId, gossip::LoaderTime) override {}
+  void claim(crdt::KeyHash, gossip::ClaimId, gossip::LoaderTime,
+             std::optional<gossip::FetchRequest>) override {}
   void end_claim(crdt::KeyHash, gossip::ClaimId, const gossip::LoadResult&) noexcept override {}
   void on_write(const crdt::Written&) override {}
   std::string explain(std::string_view) override { return {}; }

@@ -114,6 +114,23 @@ TEST_CASE("region: of all callers on all nodes one runs its loader", "[lib][net]
   }
 }
 
+TEST_CASE("region: callers that send their own requests beside the loop lose none", "[lib][net]") {
+  constexpr int keys = 150, threads = 3;
+  Region region{3, patient()};
+  std::atomic<int> loads{0}, right{0};
+  on_all(region, threads, [&](Cache& cache) {
+    for (int i = 0; i < keys; ++i) {
+      const std::string key = "k" + std::to_string(i);
+      const auto value = cache.get_or_load(key, [&](std::string_view) { return ++loads, key; });
+      right += int{value && value->view() == key && cache.increment("calls", 1)};
+    }
+  });
+  CHECK(loads == keys);
+  CHECK(right == 3 * threads * keys);
+  for (auto& node : region.nodes())
+    CHECK(eventually([&] { return holds(*node, "calls", std::to_string(3 * threads * keys)); }));
+}
+
 namespace {
 
 using Row = std::optional<std::string>;

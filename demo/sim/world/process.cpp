@@ -114,7 +114,7 @@ void Process::close() {
 
 void Process::on_write(const crdt::Written& written) {
   if (is_closed()) return;  // No other node will hear of the write.
-  if (written.wake) world_.schedule_wake(node_, world_.now());
+  if (owes_wake.exchange(false) || written.wake) world_.schedule_wake(node_, world_.now());
   if (on_stored) on_stored(written);
 }
 
@@ -137,9 +137,10 @@ std::size_t Process::fetch(std::span<const gossip::FetchRequest> requests) {
   return requests.size();
 }
 
-void Process::claim(KeyHash hash, gossip::ClaimId id, gossip::LoaderTime load_time) {
+void Process::claim(KeyHash hash, gossip::ClaimId id, gossip::LoaderTime load_time,
+                    std::optional<gossip::FetchRequest> fetch) {
   for (Watcher* watcher : world_.watchers_of(node_)) watcher->claims(node_, hash, id);
-  as_member(engine()).claim(now(), hash, id, true, load_time);
+  as_member(engine()).claim(now(), hash, id, true, load_time, std::move(fetch));
 }
 
 void Process::end_claim(KeyHash hash, gossip::ClaimId id, const gossip::LoadResult& result) noexcept {

@@ -74,7 +74,8 @@ class Process final : gossip::CombinedCacheToEnginePort, public Core {
   void with_member(const std::function<void(gossip::MemberEngine&, gossip::Now)>& call) override;
   void log(gossip::Log) override {}
   std::size_t fetch(std::span<const gossip::FetchRequest> requests) override;
-  void claim(crdt::KeyHash hash, gossip::ClaimId id, gossip::LoaderTime load_time) override;
+  void claim(crdt::KeyHash hash, gossip::ClaimId id, gossip::LoaderTime load_time,
+             std::optional<gossip::FetchRequest> fetch) override;
   void end_claim(crdt::KeyHash hash, gossip::ClaimId id, const gossip::LoadResult& result) noexcept override;
   [[nodiscard]] std::optional<gossip::Decision> decide(const gossip::CallRequest& request) override;
   std::optional<gossip::Decision> delegate(const gossip::CallRequest& request,

@@ -1,5 +1,6 @@
 // gossip/transport/driver/driver_outputs.cpp – performs the engine's outputs.
 #include <algorithm>
+#include <mutex>
 #include <utility>
 
 #include "gossip/core/address.hpp"
@@ -14,13 +15,50 @@ void Driver::perform_outputs() {
   for (int round = 0; round < rounds_per_turn_max; ++round) {
     report_events();
     if (!take_outputs() && to_flush_.empty()) return;
-    while (!outputs_.empty()) {
-      auto output = std::move(outputs_.front());
-      outputs_.pop_front();
-      std::visit([this](auto& each) { perform(each); }, output);
-    }
-    flush_links();
+    while (!outputs_.empty()) perform_next();
+    flush_links(&Connection::flush);
   }
+}
+
+/// Called on a caller's thread, after a request that has left work for the loop.
+void Driver::perform_or_wake() {
+  bool is_done = false;
+  guarded([&] { is_done = perform_for_loop(); });
+  if (!is_done) waker_->wake();
+}
+
+/// Returns false if some work is left that the loop would not do in time.
+bool Driver::perform_for_loop() {
+  const std::unique_lock loop{loop_mutex_, std::try_to_lock};
+  // If earlier work is waiting, the loop is about to run.
+  if (!loop || !to_flush_.empty() || !events_.empty() || !outputs_.empty()) return false;
+  const bool may_write = callers_writes_ < callers_writes_max;
+  if (may_write) begin_fetches();
+  take_outputs();
+  const auto needs_libuv = [](const Output& output) {
+    return std::holds_alternative<Resolve>(output) || std::holds_alternative<Dial>(output) ||
+           std::holds_alternative<Disconnect>(output);
+  };
+  while (!outputs_.empty() && !needs_libuv(outputs_.front())) perform_next();
+  if (may_write && !to_flush_.empty()) {
+    ++callers_writes_;
+    flush_links(&Connection::flush_without_loop);
+    report_events();
+  }
+  const bool has_fetches = [&] {
+    const crdt::Lock lock{fetch_mutex_};
+    return !to_fetch_.empty();
+  }();
+  const SteadyMs flush_by = to_flush_later_.empty() ? SteadyMs::max() : steady_now() + late_flush_interval;
+  const crdt::Lock lock{engine_mutex_};
+  return outputs_.empty() && to_flush_.empty() && !has_fetches && !failed_ && !engine_->has_output() &&
+         armed_for_ <= std::min(deadline_, flush_by);
+}
+
+void Driver::perform_next() {
+  auto output = std::move(outputs_.front());
+  outputs_.pop_front();
+  std::visit([this](auto& each) { perform(each); }, output);
 }
 
 bool Driver::take_outputs() {
@@ -105,12 +143,12 @@ void Driver::disconnect(Connection& connection, SteadyMs give_up_at) {
   disconnected_.push_back(connection.link());
 }
 
-void Driver::flush_links() {
+void Driver::flush_links(Connection::Flushed (Connection::*flush)()) {
   for (const auto link : std::exchange(to_flush_, {})) {
     std::erase(to_flush_later_, link);
     Connection* connection = find(link);
     if (connection == nullptr) continue;
-    const auto flushed = connection->flush();
+    const auto flushed = (connection->*flush)();
     const bool is_reported = !connection->is_disconnecting();
     if (is_reported && flushed.taken > 0) events_.emplace_back(Taken{link, flushed.taken});
     if (flushed.again) to_flush_.push_back(link);

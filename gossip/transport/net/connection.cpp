@@ -1,11 +1,14 @@
 #include "gossip/transport/net/connection.hpp"
 
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "gossip/core/address.hpp"
 #include "gossip/transport/close_on_fork_registry.hpp"
+#include "gossip/transport/signals.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -68,6 +71,7 @@ ConnectionPtr Connection::adopt(uv_loop_t* loop, ConnectionEventHandler& owner, 
 
 void Connection::start(LinkId link) {
   link_ = link;
+  started_file_ = file();
   state_ = tls_ ? State::handshaking : State::open;
   // flush() already batches frames, so Nagle's algorithm would only delay replication.
   uv_tcp_nodelay(&tcp_, 1);
@@ -176,6 +180,19 @@ Connection::Flushed Connection::flush() {
   return flushed;
 }
 
+Connection::Flushed Connection::flush_without_loop() {
+  if (state_ != State::open || is_held_ || in_flight_ != 0 || compressor_) return {.again = true};
+  WriteBuffers batch = next_buffers();
+  if (batch.count == 0) return {};
+  msghdr message{};
+  message.msg_iov = reinterpret_cast<iovec*>(batch.buffers.data());  // libuv guarantees the same layout.
+  message.msg_iovlen = batch.count;
+  const CancellationDisabled disabled;
+  const ssize_t written = ::sendmsg(started_file_, &message, MSG_NOSIGNAL);
+  const std::size_t taken = on_written(static_cast<std::size_t>(std::max<ssize_t>(written, 0)));
+  return {.taken = taken, .again = has_output()};
+}
+
 void Connection::disconnect(SteadyMs give_up_at) {
   // If the connection was never established, there is no output to wait for. Waiting could even last until
   // the timeout, because the kernel counts the SYN of a refused connection as unacknowledged forever.
@@ -203,8 +220,13 @@ void Connection::close() {
   uv_close(reinterpret_cast<uv_handle_t*>(&tcp_), [](uv_handle_t* handle) { delete &of(handle->data); });
 }
 
+Connection& Connection::resume(void* data) {
+  of(data).owner_.resume_loop();
+  return of(data);
+}
+
 void Connection::on_connect(uv_connect_t* request, int status) {
-  auto& self = of(request->data);
+  auto& self = resume(request->data);
   if (self.state_ != State::dialling) return;
   if (status < 0) return self.owner_.lost(self, reason_of(status));
   self.start(self.link_);
@@ -219,7 +241,7 @@ void Connection::on_alloc(uv_handle_t* handle, std::size_t, uv_buf_t* buffer) {
 }
 
 void Connection::on_read(uv_stream_t* stream, ssize_t bytes, const uv_buf_t* buffer) {
-  auto& self = of(stream->data);
+  auto& self = resume(stream->data);
   if (!self.is_active() || bytes == 0) return;
   if (bytes < 0) return self.owner_.lost(self, reason_of(static_cast<int>(bytes)));
   try {
@@ -288,7 +310,7 @@ void Connection::decompress() {
 }
 
 void Connection::on_write(uv_write_t* request, int status) {
-  auto& self = of(request->data);
+  auto& self = resume(request->data);
   const auto written = std::exchange(self.in_flight_, 0);
   if (self.state_ == State::closed) return;
   if (status < 0) return self.owner_.lost(self, reason_of(status));

@@ -164,8 +164,9 @@ struct EntryChange {
   bool holds = false;
   /// The swap is `declined` if the key is reserved for another call, and `unreachable` if its decider is silent.
   bool is_impatient = false;
-  /// The swap is `unreachable` if it would have to fetch the key's value. If the decider does not answer such an
-  /// unconditional erase, this node erases the key, as of the time of the request.
+  /// The swap is `unreachable` if it would have to fetch the key's value, and its result may lack the entry.
+  /// If the decider does not answer such an unconditional erase, this node erases the key, as of the time of
+  /// the request.
   bool needs_no_value = false;
 };
 
