@@ -61,6 +61,7 @@ server_sources = files(
   'handler/fetches.cpp',
   'handler/holds.cpp',
   'handler/key_group.cpp',
+  'handler/local_rewrites.cpp',
   'handler/node.cpp',
   'handler/overlapped_commands.cpp',
   'handler/pipeline.cpp',

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <unordered_map>
 
 #include "crdt/base/text.hpp"
 #include "server/base/databases.hpp"
@@ -50,19 +51,22 @@ bool has_set_option(Arguments arguments, std::initializer_list<std::string_view>
   return false;
 }
 
-std::vector<Command> with_groups(std::vector<Command> commands,
-                                 std::initializer_list<std::vector<Command>> groups) {
-  for (const auto& group : groups) commands.append_range(group);
-  std::ranges::sort(commands, {}, &Command::name);
-  return commands;
-}
+struct CommandTable {
+  CommandTable(std::initializer_list<std::vector<Command>> groups) {
+    for (const auto& group : groups) sorted.append_range(group);
+    std::ranges::sort(sorted, {}, &Command::name);
+    for (const Command& command : sorted) by_name.emplace(command.name, &command);
+  }
 
-std::vector<Command>& command_table() {
-  static std::vector<Command> all =
-      with_groups({}, {client_commands(), cluster_commands(), connection_commands(), edit_commands(),
-                       hash_commands(), info_commands(), key_commands(), listing_commands(),
-                       script_commands(), string_commands(), subscription_commands()});
-  return all;
+  std::vector<Command> sorted;
+  std::unordered_map<std::string_view, const Command*> by_name;
+};
+
+CommandTable& command_table() {
+  static CommandTable table{client_commands(), cluster_commands(), connection_commands(),  edit_commands(),
+                            hash_commands(),   info_commands(),    key_commands(),         listing_commands(),
+                            script_commands(), string_commands(),  subscription_commands()};
+  return table;
 }
 
 }  // namespace
@@ -104,10 +108,10 @@ bool Command::may_return_value(Arguments arguments) const {
 std::int64_t Call::integer(std::size_t index) const { return checked_integer(arguments[index]); }
 
 void enable_sentinel_commands() {
-  command_table() = with_groups(command_table(), {sentinel_commands(), pattern_subscription_commands()});
+  command_table() = {all_commands(), sentinel_commands(), pattern_subscription_commands()};
 }
 
-const std::vector<Command>& all_commands() { return command_table(); }
+const std::vector<Command>& all_commands() { return command_table().sorted; }
 
 std::vector<Command> subcommands_of(std::string_view name) {
   const std::string prefix = std::string{name} + '|';
@@ -118,9 +122,12 @@ std::vector<Command> subcommands_of(std::string_view name) {
 }
 
 const Command* find_command(std::string_view name) {
-  const std::string lower = text::lower(name.substr(0, 64));
-  const auto found = std::ranges::lower_bound(all_commands(), lower, {}, &Command::name);
-  return found != all_commands().end() && found->name == lower ? &*found : nullptr;
+  std::array<char, 64> lower;
+  name = name.substr(0, lower.size());
+  std::ranges::transform(name, lower.begin(), [](char letter) { return text::lower(letter); });
+  const auto& by_name = command_table().by_name;
+  const auto found = by_name.find({lower.data(), name.size()});
+  return found != by_name.end() ? found->second : nullptr;
 }
 
 const Command* find_command(Arguments arguments) {

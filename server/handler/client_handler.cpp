@@ -167,7 +167,7 @@ std::size_t ClientHandler::serve_next(std::string_view input, Buffer& out) {
     if (const std::size_t size = serve_writes(input.substr(0, end), out); size != 0) return size;
   }
   if (may_run && !fetches_.is_mid_read()) {
-    if (const std::size_t size = serve_rewrites(input); size != 0 || is_held_) return size;
+    if (const std::size_t size = serve_rewrites(input, out); size != 0 || is_held_) return size;
   }
   if (step_ != nullptr) return serve_step(out);
   if (!(has_begun ? run(*find_command(request.arguments), request, out) : dispatch(request, out))) return 0;

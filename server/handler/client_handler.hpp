@@ -112,7 +112,7 @@ class ClientHandler final : public Caller {
   std::size_t serve_writes(std::string_view input, Buffer& out);
 
   std::size_t serve_leading_hits(Buffer& out);
-  std::size_t serve_rewrites(std::string_view input);
+  std::size_t serve_rewrites(std::string_view input, Buffer& out);
   std::size_t serve_step(Buffer& out);
 
   // These return false if the request must wait, and be served again.

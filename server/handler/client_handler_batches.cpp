@@ -6,6 +6,7 @@
 
 #include "server/commands/table.hpp"
 #include "server/handler/client_handler.hpp"
+#include "server/handler/local_rewrites.hpp"
 
 namespace geolru::server {
 namespace {
@@ -135,7 +136,7 @@ bool ClientHandler::may_overlap(const Command& command, std::string_view key, st
 
 /// Starts one step of a transaction, or consecutive single-key read-modify-write commands of a pipeline, and
 /// returns the bytes consumed. Returns 0 if OverlappedCommands cannot take the first request, or if its key is locked.
-std::size_t ClientHandler::serve_rewrites(std::string_view input) {
+std::size_t ClientHandler::serve_rewrites(std::string_view input, Buffer& out) {
   const Request& request = node_.workspace.request;
   if (is_executing_transaction())
     input = input.substr(0, step_ != nullptr ? step_->end - step_->begin : request.size);
@@ -143,6 +144,7 @@ std::size_t ClientHandler::serve_rewrites(std::string_view input) {
       (!step_->fits_overlap || step_->whole.need != Need::rewrite || !is_plain_key(step_->key) ||
        !may_overlap(step_->whole, stored_key(step_->key), 0, input.size())))
     return 0;
+  LocalRewrites local{node_, *this, fetches_, out};
   std::size_t end = 0;
   do {
     const Arguments arguments = request.arguments;
@@ -152,7 +154,8 @@ std::size_t ClientHandler::serve_rewrites(std::string_view input) {
       break;
     const std::string_view key = stored_key(arguments[1]);
     if (step_ == nullptr && !may_overlap(*command, key, end, end + request.size)) break;
-    overlap_.add(*command, arguments, key, step_ == nullptr || step_->is_unconditional);
+    if (!local.run(*command, arguments, key))
+      overlap_.add(*command, arguments, key, step_ == nullptr || step_->is_unconditional);
     end += request.size;
     client.last_command = command->name;
     stopwatch_.count(*command);

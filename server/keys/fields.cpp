@@ -12,6 +12,7 @@ namespace geolru::server {
 namespace {
 
 constexpr std::size_t size_bytes = sized::prefix_bytes;
+constexpr std::size_t slots_at_first = 16;
 constexpr std::size_t searches_without_index_max = 16;
 /// The log may always hold this much garbage, so that a small hash is not compacted at each change.
 constexpr std::size_t garbage_bytes_min = 4096;
@@ -56,6 +57,7 @@ void Fields::decode(std::string_view encoded) {
     return Range{static_cast<std::uint32_t>(bytes.data() - encoded.data()),
                  static_cast<std::uint32_t>(bytes.size())};
   };
+  slots_.reserve(slots_at_first);
   while (!rest.empty()) {
     Slot& slot = slots_.emplace_back();
     slot.name = take();
@@ -195,9 +197,11 @@ std::size_t Fields::erase(std::span<const std::string_view> names) {
 }
 
 std::string Fields::encode() const {
-  std::string encoded(encoded_bytes_, '\0');
-  char* out = encoded.data();
-  for_each([&](const Field& field) { out = sized::put(sized::put(out, field.name), field.content); });
+  std::string encoded;
+  encoded.resize_and_overwrite(encoded_bytes_, [&](char* out, std::size_t) {
+    for_each([&](const Field& field) { out = sized::put(sized::put(out, field.name), field.content); });
+    return encoded_bytes_;
+  });
   return encoded;
 }
 

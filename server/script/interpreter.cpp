@@ -1,6 +1,7 @@
 // server/script/interpreter.cpp – Lua is built as C++ here, so its errors are exceptions and run destructors.
 #include "server/script/interpreter.hpp"
 
+#include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <lua.hpp>
 
@@ -23,7 +24,8 @@ constexpr int instructions_between_checks = 100;
 std::string sha1_hex(std::string_view text) {
   constexpr std::string_view digits = "0123456789abcdef";
   std::array<unsigned char, SHA_DIGEST_LENGTH> bytes{};
-  if (SHA1(reinterpret_cast<const unsigned char*>(text.data()), text.size(), bytes.data()) == nullptr)
+  static const EVP_MD* const sha1 = EVP_MD_fetch(nullptr, "SHA1", nullptr);  // It costs more than a digest.
+  if (EVP_Digest(text.data(), text.size(), bytes.data(), nullptr, sha1, nullptr) != 1)
     throw CommandError{"ERR OpenSSL does not offer SHA-1, which names scripts"};
   std::string hex;
   for (const unsigned char byte : bytes) hex += {digits[byte >> 4], digits[byte & 15]};

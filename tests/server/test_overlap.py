@@ -11,9 +11,10 @@ from test_region import full_region, race, region  # noqa: F401
 SEED = int(os.environ.get("SEED", 1))
 
 
-@pytest.fixture(params=["region", "full_region"])
+@pytest.fixture(params=["server", "region", "full_region"])
 def servers(request):
-    return request.getfixturevalue(request.param)
+    started = request.getfixturevalue(request.param)
+    return [started] * 3 if request.param == "server" else started
 
 
 @pytest.mark.parametrize("is_transaction", [False, True])
