@@ -145,3 +145,24 @@ def test_a_stopped_loop_keeps_a_load_that_nobody_else_waits_for(cache, loop):
     time.sleep(0.6)
     result.set_result(7)
     assert (loop.run_until_complete(caller), cache.get("key"), begun) == (7, 7, ["key"])
+
+
+def test_misses_in_a_busy_loop_need_no_other_thread(cache, monkeypatch):
+    async def load(key):
+        if key == "bad":
+            raise KeyError(key)
+        return key.upper()
+
+    async def main():
+        await cache.aget_or_load("first", load)
+        loop, handed = asyncio.get_running_loop(), []
+        hand = loop.call_soon_threadsafe
+        monkeypatch.setattr(loop, "call_soon_threadsafe", lambda *call: handed.append(call) or hand(*call))
+        for number in range(50):
+            assert await cache.aget_or_load(f"k{number}", load) == f"K{number}"
+        assert len(handed) < 25
+        with pytest.raises(KeyError):
+            await cache.aget_or_load("bad", load)
+        assert await asyncio.gather(*(cache.aget_or_load("both", load) for _ in range(2))) == ["BOTH"] * 2
+
+    asyncio.run(main())

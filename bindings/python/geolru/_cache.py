@@ -1,5 +1,4 @@
 """The class Cache, with the calls that write and report. Its base classes have the others."""
-import functools
 import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
@@ -9,15 +8,13 @@ from ._atomic import Atomic
 from ._base import K, Tags, as_keys
 from ._decisions import KEEP
 from ._loading import Loading
-from ._options import Duration, Key, WriteToken, entry_options, timeout_of
+from ._options import Duration, Key, WriteToken, entry_options, options_of_ttl, timeout_of
 from ._reading import Reading
 from ._replica import MISSING
 from ._signature import Constructible
 from ._watch import Subscription
 
 _SCAN_STEP = 1000
-
-_options_of_ttl = functools.lru_cache(256, typed=True)(entry_options)
 
 
 class Cache(Constructible, Reading, Loading, Atomic):
@@ -75,7 +72,7 @@ class Cache(Constructible, Reading, Loading, Atomic):
         """
         if not tags and refresh_after is None and stale_if_error is None and type is None:
             if ttl is None or ttl.__hash__ is not None:
-                return self._set(key, value, None if ttl is None else _options_of_ttl(ttl))
+                return self._set(key, value, None if ttl is None else options_of_ttl(ttl))
         options = entry_options(ttl, tags, refresh_after, stale_if_error)
         return self._node().set(key, (self._typed(type) or self._codec).encode(value), options)
 

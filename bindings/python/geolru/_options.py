@@ -130,16 +130,24 @@ def as_tags(tags: Key | Iterable[Key] | None) -> tuple[Key, ...]:
     return (tags,) if isinstance(tags, (str, bytes)) else tuple(tags or ())
 
 
+@functools.lru_cache(256, typed=True)
+def options_of_ttl(ttl: Duration) -> EntryOptions:
+    return NO_OPTIONS._replace(ttl=milliseconds("ttl", ttl))
+
+
 def entry_options(ttl: Duration | None, tags: Key | Iterable[Key] = (), refresh_after: Duration | None = None,
                   stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
                   wait_at_most: Duration | None = None, reach: Reach | None = None,
                   source_lag: Duration | None = None, verify_share: Share | None = None,
                   as_of: Moment | None = None) -> EntryOptions | None:
     """Returns None if nothing is set."""
-    if (ttl is None and not tags and refresh_after is None and stale_if_error is None and empty_ttl is None
+    if (not tags and refresh_after is None and stale_if_error is None and empty_ttl is None
             and wait_at_most is None and reach is None and source_lag is None and verify_share is None
             and as_of is None):
-        return None
+        if ttl is None:
+            return None
+        if ttl.__hash__ is not None:
+            return options_of_ttl(ttl)
     return EntryOptions(
         None if ttl is None else milliseconds("ttl", ttl),
         None if wait_at_most is None else milliseconds("wait_at_most", wait_at_most),

@@ -15,6 +15,7 @@ from . import _keys, _shapes
 UNSET = "__unset__"
 """The entry of a model that lists the fields which were left at their defaults."""
 
+_COMPARED_BY_EQUALITY = frozenset((str, bytes, int, bool, type(None)))
 _TIMES = (datetime.datetime, datetime.time)
 _NAME_OF_OFFSET = re.compile(r"(UTC)?([+-][\d:.]+)?")
 
@@ -148,18 +149,31 @@ def _keeps_attributes(fresh: Any, back: Any, fields: dict[str, Any], exactly: bo
                for name, each in held.items())
 
 
+def _all_same(first: Any, second: Any, exactly: bool) -> bool:
+    for fresh, back in zip(first, second):
+        # Most items are plain, and these cost no call.
+        if not ((kind := type(fresh)) is type(back) and kind in _COMPARED_BY_EQUALITY and fresh == back
+                or is_same(fresh, back, exactly)):
+            return False
+    return len(first) == len(second)
+
+
 def is_same(fresh: Any, back: Any, exactly: bool = True) -> bool:
     """Compares values and types at every depth, and what `==` ignores, such as a decimal's trailing zeros.
 
     Unless `exactly`, containers may be of other types, and numbers and times need only be equal.
     """
-    def all_same(first: Any, second: Any) -> bool:
-        return len(first) == len(second) and all(is_same(a, b, exactly) for a, b in zip(first, second))
-
     if fresh is back:
         return True
-    if type(fresh) in (str, bytes, int):
-        return type(fresh) is type(back) and bool(fresh == back)
+    if (kind := type(fresh)) in _COMPARED_BY_EQUALITY:
+        return kind is type(back) and bool(fresh == back)
+    if kind is type(back):  # These built-in types have no attributes and no settings.
+        if kind is dict:
+            return _all_same(fresh, back, exactly) and _all_same(fresh.values(), back.values(), exactly)
+        if kind is list or kind is tuple:
+            return _all_same(fresh, back, exactly)
+        if kind is float and fresh and fresh == back:  # `==` ignores the sign of a zero.
+            return True
     if isinstance(fresh, datetime.date):
         fresh, back = _objects.unfrozen(fresh), _objects.unfrozen(back)
     is_container = isinstance(fresh, (*_objects.COLLECTIONS, Mapping))
@@ -174,12 +188,12 @@ def is_same(fresh: Any, back: Any, exactly: bool = True) -> bool:
     if exactly and is_container and _settings(fresh) != _settings(back):
         return False
     if isinstance(fresh, Mapping):
-        return isinstance(back, Mapping) and all_same(fresh.items(), back.items())
+        return isinstance(back, Mapping) and _all_same(fresh.items(), back.items(), exactly)
     if isinstance(fresh, Set) and isinstance(back, Set):
         twins = {each: each for each in back}
         return fresh == back and all(is_same(each, twins[each], exactly) for each in fresh)
     if is_container:
-        return isinstance(back, _objects.COLLECTIONS) and all_same(fresh, back)
+        return isinstance(back, _objects.COLLECTIONS) and _all_same(fresh, back, exactly)
     if _objects.is_secret_class(type(fresh)):
         return is_same(fresh.get_secret_value(), back.get_secret_value(), exactly)
     if exactly and isinstance(fresh, _TIMES):

@@ -257,6 +257,8 @@ class Rebuilder:
         key, value = map(self._for, (*get_args(kind), Any, Any)[:2])
 
         def rebuild(plain: Any) -> Any:
+            if type(plain) is dict is make and key is _unchanged is value:
+                return plain
             items = {key(name): value(each) for name, each in _checked(plain, *_MAPS).items()}
             if type(plain) is collections.defaultdict:
                 return collections.defaultdict(plain.default_factory, items)

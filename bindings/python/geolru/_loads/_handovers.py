@@ -23,6 +23,8 @@ class Handed(Protocol):
 class _Loop:
     seen_running: float
     loads: set[Handed] = dataclasses.field(default_factory=set)
+    is_busy: bool = True  # The loop has had a load since the last poll.
+    is_leaving: bool = False  # The courier is about to forget the loop.
 
 
 class Handovers:
@@ -40,6 +42,18 @@ class Handovers:
             self._loops[loop] = _Loop(time.monotonic())
         self._loops[loop].loads.add(load)
 
+    def try_add(self, loop: asyncio.AbstractEventLoop, load: Handed) -> bool:
+        """Is called by the loop's own thread. Returns False unless the courier already polls this loop."""
+        if not (held := self._loops.get(loop)):
+            return False
+        held.is_busy = True
+        # `poll` sets its flag before it looks at the loads, so one of the two threads sees the other.
+        held.loads.add(load)
+        if held.is_leaving:
+            held.loads.discard(load)
+            return False
+        return True
+
     def remove(self, loop: asyncio.AbstractEventLoop, load: Handed) -> None:
         if held := self._loops.get(loop):
             held.loads.discard(load)
@@ -51,15 +65,18 @@ class Handovers:
                     load.take_back()
 
     def poll(self) -> float | None:
-        """Returns the seconds until the next poll, or None if no loop has a load."""
+        """Returns the seconds until the next poll, or None if no loop has had a load of late."""
         now = time.monotonic()
         if self._loops and now >= self._next_poll:
             self._next_poll = now + _POLL_SECONDS
             self.take_from_closed_loops()
             for loop, held in self._loops.copy().items():
-                if not held.loads:
+                held.is_leaving, held.is_busy = not held.is_busy, False
+                if held.is_leaving and not held.loads:
                     del self._loops[loop]
-                elif loop.is_running():
+                    continue
+                held.is_leaving = False
+                if loop.is_running() or not held.loads:
                     held.seen_running = now
                 else:
                     for load in held.loads.copy():

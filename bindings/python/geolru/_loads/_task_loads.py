@@ -86,6 +86,7 @@ class _TaskLoad(Load):
     _promise: _core.Promise | None = None  # The promise, once the event loop has accepted it for the caller.
     _task: asyncio.Task[None] | None = None
     _loops: _Loops | None = None  # Set if the call refreshes in the background.
+    _unheard: list[_core.Call] | None = None  # Has the call while the courier does not listen to it.
     _is_due_here = False  # The caller is to run the loader of `_promise`.
     _limit: asyncio.Timeout | None = None  # Set while the caller runs the loader.
 
@@ -101,11 +102,36 @@ class _TaskLoad(Load):
         if promise and self._loop.is_closed():
             self.take_back()
 
+    def _take_promise(self) -> bool:
+        """A miss that gets its promise at once needs no courier, since its own loader ends the call."""
+        handovers = self.replica.process.handovers
+        if self.hit is not None or self._has_deadline() or not handovers.try_add(self._loop, self):
+            return False
+        if not (promise := self.call.wait(0)):
+            handovers.remove(self._loop, self)
+            return False
+        self._handed, self._unheard = promise, [self.call]
+        self.call.detach()
+        self._on_event(promise)
+        return True
+
+    def _listen_for_end(self) -> None:
+        """Any thread may call this, and only the first call has an effect."""
+        try:
+            call = self._unheard.pop() if self._unheard else None
+        except IndexError:
+            return
+        if call and asyncio._get_running_loop() is self._loop and call.wait(0) is None:
+            self._on_event(None)
+        elif call:
+            self.replica.listen_in_courier(call, functools.partial(self._hand_over, self._on_event))
+
     def _release(self) -> None:
         self.replica.process.handovers.remove(self._loop, self)
         self._task = None
         if self._handed:
             self._handed.abandon()
+        self._listen_for_end()
 
     def is_in_the_way(self, stopped_for: float) -> bool:
         """A refresh always is, because the hits that would refresh in its place do not wait."""
@@ -130,6 +156,7 @@ class _TaskLoad(Load):
             result = await _result_of(self.compute)
             if not self.was_taken_back:
                 self.fulfil(promise, result)
+                self._listen_for_end()
         except Exception as error:
             is_passed_on = not self.was_taken_back and self.fail(promise, error)
             if not is_passed_on and not self.was_taken_back:  # The load may have been taken back just now.
@@ -181,8 +208,11 @@ class _TaskLoad(Load):
         waiting = self.waiting()
         try:
             patience = waiting.enter()
-            awaited.setdefault(self._loop, collections.Counter())[self.name] += 1
-            self._listen(self._on_event)
+            if (counts := awaited.get(self._loop)) is None:
+                counts = awaited[self._loop] = collections.Counter()
+            counts[self.name] += 1
+            if not self._take_promise():
+                self._listen(self._on_event)
             if patience and not (await asyncio.wait([self._woken], timeout=patience / 1000))[0]:
                 waiting.check()
             await self._woken
@@ -194,6 +224,7 @@ class _TaskLoad(Load):
             waiting.is_active, self.has_left = False, True
             if self._promise:
                 (self._release if self._is_due_here else self._promise.note_caller_left)()
+            self._listen_for_end()
             waiting.leave()
 
     def _refreshes_in_background(self) -> bool:
