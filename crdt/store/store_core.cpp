@@ -30,8 +30,9 @@ Hlc end_before(std::string_view lineage) {
 constexpr std::size_t stub_bytes_min = 256;
 /// The fingerprints of evicted keys take this fraction of the capacity. About as many fit as stubs into their budget.
 constexpr std::size_t fingerprints_share = 64;
-/// A shard of a local cache explains about its last 32,000 evictions.
-constexpr std::size_t explaining_bytes_max = 64 * 1'024;
+/// A shard of a local cache explains its last 32 evictions for each entry, but 4,000 to 32,000 in all.
+constexpr std::size_t explaining_bytes_min = 8 * 1'024, explaining_bytes_max = 64 * 1'024;
+constexpr std::size_t explaining_bytes_per_entry = 64;
 
 /// One shard per MiB, so that a small cache has a single LRU order, and at least 512 entries per shard.
 std::size_t shards_for(const StoreOptions& options) {
@@ -62,8 +63,12 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
                     .bytes_hard_beside_kept = std::max(room / 4, stub_bytes_min),
                     .age_min = options.replicated ? options.stub_age_min : Ms{0},
                     .fingerprint_bytes = options.capacity_bytes / fingerprints_share / shards};
-  if (!options.replicated)
-    budget.fingerprint_bytes = std::min(budget.fingerprint_bytes, explaining_bytes_max);
+  if (!options.replicated) {
+    const std::size_t entries = options.capacity_entries != 0 ? options.capacity_entries : SIZE_MAX;
+    const std::size_t wanted =
+        std::min(entries, explaining_bytes_max / explaining_bytes_per_entry) * explaining_bytes_per_entry;
+    budget.fingerprint_bytes = std::min(budget.fingerprint_bytes, std::max(wanted, explaining_bytes_min));
+  }
   if (options.stub_slots) {
     budget.count = *options.stub_slots / shards;
     budget.bytes = budget.bytes_hard;

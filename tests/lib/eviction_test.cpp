@@ -34,6 +34,17 @@ TEST_CASE("eviction: a full local cache holds 99 % of its entries at all times",
   CHECK(fewest * 100 >= capacity * 99);
 }
 
+TEST_CASE("eviction: the first evictions of a local cache leave it within its capacity", "[lib]") {
+  const std::size_t capacity = GENERATE(1U << 20, 4U << 20);
+  Cache cache{{.capacity_bytes = capacity}};
+  std::size_t most = 0;
+  for (std::size_t i = 0; i < capacity / 1'500; ++i) {
+    cache.set(std::to_string(i), std::string(2'000, 'v'));
+    most = std::max<std::size_t>(most, cache.stats().bytes);
+  }
+  CHECK(most <= capacity);
+}
+
 TEST_CASE("eviction: the bytes stay within the capacity while the sweep evicts for a large value", "[lib]") {
   using Clock = std::chrono::steady_clock;
   Cache cache{{.capacity_bytes = 8 << 20, .listen = "127.0.0.1:0"}};

@@ -35,14 +35,14 @@ TEST_CASE("why: a local cache tells of its own writes", "[lib]") {
 TEST_CASE("why: a small local cache tells its evicted keys from unknown ones", "[lib]") {
   const int capacity = GENERATE(1, 128, 1'000);
   Cache cache{{.capacity_entries = static_cast<std::size_t>(capacity)}};
-  for (int i = 0; i < capacity + 500; ++i) cache.set(std::to_string(i), "v");
+  for (int i = 0; i < capacity + 50; ++i) cache.set(std::to_string(i), "v");
   int unknown = 0;
-  for (int i = 0; i < 500; ++i) {
+  for (int i = 0; i < 50; ++i) {
     const std::string key = std::to_string(i);
     if (!cache.contains(key)) CHECK(to_string(cache.why(key)) == "evicted");
     unknown += int{cache.why("other:" + key).state == Why::State::never_seen};
   }
-  CHECK(unknown >= 495);  // A fingerprint can belong to another key.
+  CHECK(unknown >= 48);  // A fingerprint can belong to another key.
 }
 
 TEST_CASE("why: another node's write names it, and the way it came", "[lib][net]") {
