@@ -13,9 +13,16 @@ constexpr std::size_t replied_bytes_max = std::size_t{64} << 10;
 }  // namespace
 
 bool LocalRewrites::is_repetitive(std::string_view key) {
-  auto is_known = keys_[std::hash<std::string_view>{}(key) % keys_.size()];
-  ++(is_known ? repeated_keys_ : new_keys_);
-  is_known = true;
+  // Two commands in a row on one key are common, but a pipeline that returns to a key is likely to do so often.
+  constexpr int weight_of_return = 8;
+  const std::size_t place = std::hash<std::string_view>{}(key) % keys_.size();
+  if (keys_[place]) {
+    repeated_keys_ += place == last_place_ ? 1 : weight_of_return;
+  } else {
+    ++new_keys_;
+  }
+  keys_[place] = true;
+  last_place_ = place;
   return repeated_keys_ > new_keys_;
 }
 

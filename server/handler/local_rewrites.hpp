@@ -31,6 +31,7 @@ class LocalRewrites {
   Buffer& out_;
   bool is_over_ = !node_.settings.cache.listen.empty() || caller_.is_executing_transaction();
   std::bitset<1024> keys_;  // By their hashes.
+  std::size_t last_place_ = 0;
   int new_keys_ = 0, repeated_keys_ = 0;
 };
 
