@@ -87,7 +87,10 @@ std::optional<Decision> Loop::delegate(const CallRequest& request, const Forward
     as_follower(engine).delegate(now, request, forwarded);
     decision.reset();
   };
-  state_->driver->with_open_engine(std::cref(call), !request.terms.is_followed);
+  // The caller does not await a load's result, so its next request can often share the write.
+  const bool is_left_to_loop = is<forwarded::Loaded>(forwarded);
+  state_->driver->with_open_engine(std::cref(call), !request.terms.is_followed && !is_left_to_loop);
+  if (is_left_to_loop) state_->driver->perform_soon();
   return decision;
 }
 

@@ -12,7 +12,9 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <thread>
+#include <vector>
 
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
@@ -46,6 +48,11 @@ class Fiber {
       return row;
     };
   }
+  /// The fiber must not have ended.
+  [[nodiscard]] std::size_t stack_used() const {
+    return stack_bytes -
+           std::string_view{static_cast<const char*>(stack_), stack_bytes}.find_first_not_of('\0');
+  }
 
  private:
   static constexpr std::size_t stack_bytes = 1 << 19;
@@ -77,6 +84,24 @@ void expect_to_share_another_threads_load(Cache& cache) {
   }};
   loading.wait();
   CHECK(text(cache.get_or_load("shared", [] { return "ours"; })) == "theirs");
+}
+
+TEST_CASE("fibers: a caller that encrypts its own requests needs little stack", "[lib][net][slow]") {
+  const std::vector<std::string> secrets{"a secret of the fibers' test"};
+  Options of_member{.listen = "127.0.0.1:0", .secrets = secrets};
+  of_member.serve_followers = true;
+  Cache member{of_member};
+  Options options{.listen = "127.0.0.1:" + std::to_string(Inspector::loop(member).port()),
+                  .secrets = secrets};
+  options.follow = true;
+  Cache follower{options};
+  REQUIRE(follower.wait_ready(60s));
+  Fiber fiber{[&](Fiber& self) {
+    for (int i = 0; i < 50; ++i) follower.get_or_load(std::to_string(i), [] { return "v"; });
+    self.yield();
+  }};
+  CHECK(fiber.stack_used() < 24 << 10);
+  fiber.resume();
 }
 
 TEST_CASE("fibers: loaders end in any order, also on another thread", "[lib][slow]") {

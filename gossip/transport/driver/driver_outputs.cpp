@@ -5,6 +5,7 @@
 
 #include "gossip/core/address.hpp"
 #include "gossip/transport/driver/driver.hpp"
+#include "gossip/transport/signals.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -22,6 +23,7 @@ void Driver::perform_outputs() {
 
 /// Called on a caller's thread, after a request that has left work for the loop.
 void Driver::perform_or_wake() {
+  const CancellationDisabled disabled;
   bool is_done = false;
   guarded([&] { is_done = perform_for_loop(); });
   if (!is_done) waker_->wake();

@@ -8,7 +8,6 @@
 
 #include "gossip/core/address.hpp"
 #include "gossip/transport/close_on_fork_registry.hpp"
-#include "gossip/transport/signals.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -187,7 +186,6 @@ Connection::Flushed Connection::flush_without_loop() {
   msghdr message{};
   message.msg_iov = reinterpret_cast<iovec*>(batch.buffers.data());  // libuv guarantees the same layout.
   message.msg_iovlen = batch.count;
-  const CancellationDisabled disabled;
   const ssize_t written = ::sendmsg(started_file_, &message, MSG_NOSIGNAL);
   const std::size_t taken = on_written(static_cast<std::size_t>(std::max<ssize_t>(written, 0)));
   return {.taken = taken, .again = has_output()};
