@@ -172,7 +172,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("owners: what others keep is turned away where it is full", "crdt/shard/evictor.hpp",
      "owns(arriving) ? MayGo::any : MayGo::none;", "owns(arriving) ? MayGo::any : MayGo::any;"),
     ("owners: what others keep goes first", "crdt/shard/evictor.cpp",
-     "(!shares_keys() || !has_many_unread() || is_plain_lru)", "(is_plain_lru || true)"),
+     "return !shares_keys() || !has_many_unread() ||", "return true || !has_many_unread() ||"),
     ("owners: the hand meets enough entries to find a copy", "crdt/shard/evictor.hpp",
      "met_per_eviction_shared = 10;", "met_per_eviction_shared = 4;"),
     ("owners: what is given counts as used", "crdt/store/engine_store.cpp",
