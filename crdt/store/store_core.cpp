@@ -30,7 +30,8 @@ Hlc end_before(std::string_view lineage) {
 constexpr std::size_t stub_bytes_min = 256;
 /// The fingerprints of evicted keys take this fraction of the capacity. About as many fit as stubs into their budget.
 constexpr std::size_t fingerprints_share = 64;
-/// A shard of a local cache explains its last 32 evictions for each entry, but 4,000 to 32,000 in all.
+/// A local cache gives them at most half as much, since they save it no query. Within that, a shard explains 32
+/// evictions for each entry, but 4,000 to 32,000 in all.
 constexpr std::size_t explaining_bytes_min = 8 * 1'024, explaining_bytes_max = 64 * 1'024;
 constexpr std::size_t explaining_bytes_per_entry = 64;
 
@@ -67,7 +68,7 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
     const std::size_t entries = options.capacity_entries != 0 ? options.capacity_entries : SIZE_MAX;
     const std::size_t wanted =
         std::min(entries, explaining_bytes_max / explaining_bytes_per_entry) * explaining_bytes_per_entry;
-    budget.fingerprint_bytes = std::min(budget.fingerprint_bytes, std::max(wanted, explaining_bytes_min));
+    budget.fingerprint_bytes = std::min(budget.fingerprint_bytes / 2, std::max(wanted, explaining_bytes_min));
   }
   if (options.stub_slots) {
     budget.count = *options.stub_slots / shards;
