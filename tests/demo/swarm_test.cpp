@@ -372,7 +372,7 @@ TEST_CASE("crash: soon after it all is quiet", "[sim][slow][campaign]") {
   Plan plan = under_pressure();
   plan.load.ttl = 600s;
   // Each link pushes a dead writer's last writes once, at its first digest. The seed decides how late those come.
-  plan.seed = 2;
+  plan.seed = 3;
   plan.warm_up = 160s;
   plan.duration = 20s;
   plan.crashes = {{.node = "eu-west-1", .at = 100s}};
