@@ -24,6 +24,7 @@ class _Loop:
     seen_running: float
     loads: set[Handed] = dataclasses.field(default_factory=set)
     is_busy: bool = True  # The loop has had a load since the last poll.
+    has_ended_load: bool = False
     is_leaving: bool = False  # The courier is about to forget the loop.
 
 
@@ -44,7 +45,8 @@ class Handovers:
 
     def try_add(self, loop: asyncio.AbstractEventLoop, load: Handed) -> bool:
         """Is called by the loop's own thread. Returns False unless the courier already polls this loop."""
-        if not (held := self._loops.get(loop)):
+        # The loop's first loads may still be on their way, and later ones should not overtake them.
+        if not (held := self._loops.get(loop)) or not held.has_ended_load:
             return False
         held.is_busy = True
         # `poll` sets its flag before it looks at the loads, so one of the two threads sees the other.
@@ -56,6 +58,7 @@ class Handovers:
 
     def remove(self, loop: asyncio.AbstractEventLoop, load: Handed) -> None:
         if held := self._loops.get(loop):
+            held.has_ended_load = True
             held.loads.discard(load)
 
     def take_from_closed_loops(self) -> None:
