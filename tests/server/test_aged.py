@@ -94,7 +94,8 @@ def test_dels_of_keys_with_fingerprints_ask_no_other_region(aged):
         assert writer.pipeline([*(["SET", key, VALUE] for key in keys), ["WAIT", 1, 0]])[-1] == 1
         time.sleep(0.7)  # Longer than `max_drift` + 100 ms.
         aged.push_out()
-        return [key for key in keys if client("GEOLRU.WHY", key).startswith(b"never seen")]
+        # With a stub, the answer would name the write.
+        return [key for key in keys if client("GEOLRU.WHY", key) == b"evicted"]
 
     keys = eventually(keys_without_stubs)
     with aged.counting("remote_fetches") as counted:
